@@ -1,4 +1,7 @@
-/** `reelhost executor command`: serves one program as a task, or under `reelhost up` all tasks of the host. */
+/**
+ * Implements `reelhost executor command`, which serves one program as a task, or all the host's tasks under `reelhost
+ * up`.
+ */
 import { getPriority, setPriority } from 'node:os';
 import type { Logger } from '@reelhost/daemon';
 import type { CheckResult } from '@reelhost/daemon/host-check';
@@ -12,9 +15,10 @@ import { TaskProcess } from './task/task-process.js';
 
 /** Runs until a stop signal. `argv` is without node and script. Resolves with the exit code. */
 export async function run(argv: readonly string[]): Promise<number> {
-  // Some programs send this to their parent when they are ready. Node would open its debugger to every local user.
+  // Ignore SIGUSR1, which some programs send to their parent when they are ready. Node would answer it by opening its
+  // debugger to every local user.
   process.on('SIGUSR1', () => undefined);
-  // Imported on use: each job of a local task forks this process, in a time that grows with its memory.
+  // Import the fleet modules on use, because each local job forks this process, which is slower with more memory.
   const [role, ...rest] = argv;
   if (role === FLEET_FLAGS.offers) return (await import('./fleet/serve-offers.js')).serveOffers(rest);
   if (role === FLEET_FLAGS.transfers) return (await import('./fleet/serve-offers.js')).serveTransfers(rest);
@@ -31,7 +35,7 @@ export async function run(argv: readonly string[]): Promise<number> {
   });
 }
 
-/** The check of `reelhost doctor` for a task with a sandbox. It is not part of the compatibility promise. */
+/** Runs the check of `reelhost doctor` for a task with a sandbox. It is not part of the compatibility promise. */
 export async function checkSandbox(
   argv: readonly string[],
   env: Readonly<Record<string, string>>,

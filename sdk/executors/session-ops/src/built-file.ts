@@ -15,7 +15,7 @@ export function builtFile(name: string, from: string): URL {
     : pathToFileURL(path.replace(/([/\\]executors[/\\][\w-]+[/\\])src([/\\])/, '$1dist$2'));
 }
 
-/** A file of this package, which may itself be a part of a bundle. `name` is one that the package exports. */
+/** Locates a file of this package, even if the package is part of a bundle. `name` must be one that it exports. */
 export function ownFile(name: string): URL {
   return pathToFileURL(createRequire(import.meta.url).resolve(`@reelhost/session-ops/${name}`));
 }

@@ -1,6 +1,6 @@
 /**
- * A session executor's connection to the broker: its start, its fault and its stop. Under `reelhost up` it connects even
- * if the executor cannot open, and reports why until it can.
+ * Manages a session executor's connection to the broker: its start, its fault and its stop. Under `reelhost up` it
+ * connects even if the executor cannot open, and reports the reason until it can.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from '@reelhost/daemon';
@@ -9,7 +9,7 @@ import { RETRY_FAULTS_VARIABLE, type RetriedFault } from '@reelhost/daemon/inter
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import type { Executor } from '@reelhost/sdk';
 
-/** Between two attempts to open. It doubles up to MAX_RETRY_MS. */
+/** The first delay between two attempts to open. It doubles up to MAX_RETRY_MS. */
 const FIRST_RETRY_MS = 1_000;
 const MAX_RETRY_MS = 30_000;
 
@@ -37,7 +37,7 @@ export class ExecutorLink {
     this.#log = log;
   }
 
-  /** Undefined ends the fault. */
+  /** Reports a fault to the broker. Passing undefined clears it. */
   setFault(fault: ExecutorFault | undefined, triedAt = Date.now(), isAtStart = false): void {
     if (fault !== undefined) {
       const attributes: ExecutorFault | RetriedFault = this.#isRetried ? { ...fault, triedAt, isAtStart } : fault;
@@ -79,8 +79,8 @@ export class ExecutorLink {
 
   /**
    * Resolves when a signal has ended the executor. Rejects when the broker refuses it for good.
-   * @param facts for the line that says it is ready
-   * @param retry called when `up` asks for it during a fault
+   * @param facts the fields of the log event `executor.ready`
+   * @param retry called when `up` requests a retry during a fault
    */
   async untilStopped(facts: object, retry: () => Promise<unknown> | undefined): Promise<void> {
     const { isRegistered, ended } = this.#connect();

@@ -1,4 +1,7 @@
-/** What the process of every built-in executor does: usage, `--help`, `--check`, its log, and faults as exit codes. */
+/**
+ * Runs the process of a built-in executor: handles usage errors, `--help` and `--check`, creates its log, and turns
+ * faults into exit codes.
+ */
 import { createLog, exitOnCrash, type Logger, type LogLevel } from '@reelhost/daemon';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import { usageText } from '@reelhost/daemon/internal';

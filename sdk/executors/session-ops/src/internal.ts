@@ -1,4 +1,4 @@
-/** Shared with reelhost's own executors only. The compatibility promise excludes this entry. */
+/** Exports code that only reelhost's own executors share. The compatibility promise excludes this entry. */
 export { ENGINE_PHRASES } from './core/engine-phrases.js';
 export { runExecutor } from './executor-shell.js';
 export { type KeptSource, keepSource, startKeptThread } from './kept-code.js';

@@ -31,7 +31,7 @@ export function keepSource(read: () => Buffer | string): KeptSource {
   }
 }
 
-/** `bundle` must be CommonJS that requires only Node's own modules. */
+/** Starts a worker thread from kept source. `bundle` must be CommonJS that requires only Node's own modules. */
 export function startKeptThread(bundle: KeptSource, options: WorkerOptions): Worker {
   // The thread inherits Node's flags, and has no `require` of its own under --input-type=module.
   return new Worker(`(function (require) {${bundle()}\n})(process.getBuiltinModule);`, { ...options, eval: true });

@@ -1,6 +1,6 @@
 /**
- * The command line of an executor, as a table: each option has a name, a value, a meaning and a reader. The same table
- * makes `--help`.
+ * Reads an executor's command line from a table, in which each option has a name, a value, a help text and a reader.
+ * The same table generates `--help`.
  */
 
 import { LOG_LEVELS } from '@reelhost/daemon';
@@ -15,9 +15,9 @@ export interface OptionSpec<T> {
   readonly initial?: string;
   /** A variable of the environment that is read when the option is not given. */
   readonly variable?: string;
-  /** It may be given several times and gives a list. */
+  /** The option may be given several times, and its value is a list. */
   readonly repeatable?: true;
-  /** It takes no value: `read` gets `true` if it is given. */
+  /** The option takes no value. `read` receives `'true'` if it is given. */
   readonly isSwitch?: true;
   read(text: string): T;
 }
@@ -25,7 +25,7 @@ export interface OptionSpec<T> {
 /** Options by name, without the dashes. */
 export type OptionTable = Readonly<Record<string, OptionSpec<unknown>>>;
 
-/** What a table gives. An option without an initial value may be absent. */
+/** The parsed values of a table. An option without an initial value may be absent. */
 export type OptionValues<T extends OptionTable> = { readonly [K in keyof T]: OptionValue<T[K]> };
 type OptionValue<S extends OptionSpec<unknown>> = S extends { repeatable: true }
   ? readonly ReturnType<S['read']>[]
@@ -38,10 +38,10 @@ export class UsageError extends Error {
   override readonly name = 'UsageError';
 }
 
-/** Any text. */
+/** Reads an option that accepts any text. */
 export const anyText = (text: string): string => text;
 
-/** One of some words. */
+/** Returns a reader that accepts only the given words. */
 export function oneOf<const T extends string>(...allowed: readonly T[]): (text: string) => T {
   return (text) => {
     const found = allowed.find((each) => each === text);
@@ -50,7 +50,7 @@ export function oneOf<const T extends string>(...allowed: readonly T[]): (text: 
   };
 }
 
-/** A whole number in a range. */
+/** Returns a reader that accepts a whole number in a range. */
 export function wholeNumber(low: number, high: number = Number.MAX_SAFE_INTEGER): (text: string) => number {
   return (text) => {
     const number = Number(text);
@@ -139,7 +139,7 @@ export function readOptions<T extends OptionTable>(
   const command = new Command().helpOption(false).option('-h, --help').option('--check');
   for (const [name, { isSwitch }] of Object.entries(table)) {
     const collect = (text: string): void => {
-      // commander would take the next flag for a forgotten value.
+      // If the value was forgotten, commander would take the next flag for it.
       if (/^-./.test(text) && !argv.includes(`--${name}=${text}`)) throw new Error(`--${name} needs a value`);
       given.set(name, [...(given.get(name) ?? []), text]);
     };
@@ -168,7 +168,7 @@ export function readOptions<T extends OptionTable>(
   return command.getOptionValue('check') ? 'check' : (values as OptionValues<T>);
 }
 
-/** The lines of `--help`. */
+/** Returns the options section of `--help`. */
 export function describeOptions(table: OptionTable): string {
   const command = new Command().helpOption('-h, --help', 'print this help');
   for (const [name, { value, help, initial, isSwitch }] of Object.entries(table)) {

@@ -1,12 +1,12 @@
 /**
- * Serves sessions: all that an executor needs besides its own ops. An executor names its tasks, its ops and what these
- * need; this file brings options, log, signals, the guardian of its child processes, transfers, and the ops that every
- * session has.
+ * Runs a session executor, and provides all that it needs besides its own ops. An executor names its tasks, its ops and
+ * what these need; this file brings options, log, signals, the guardian of its child processes, transfers, and the ops
+ * that every session has.
  *
  * Order of events: options → leftovers of a dead executor ended → guardian started → scratch folder → `open` of the
  * executor → registered → a signal, or the broker's final refusal → running ops finish or are stopped → `close` →
- * scratch folder removed. Under `reelhost up`, a `--ca-file`, a scratch folder or an `open` that fails is a fault,
- * and is retried.
+ * scratch folder removed. Under `reelhost up`, a `--ca-file`, a scratch folder or an `open` that fails is a fault, and
+ * is retried.
  */
 
 import type { Logger } from '@reelhost/daemon';
@@ -46,9 +46,9 @@ export interface SessionExecutor<Own extends object = object, Table extends Opti
   readonly about: string;
   readonly tasks: readonly string[];
   readonly ops: OpTable<Services & Own>;
-  /** The ops of its own that may run again after an interruption. */
+  /** The executor's own ops that may run again after an interruption. */
   readonly idempotentOps?: readonly string[];
-  /** The ops of its own that only move or read files, and so do not take the executor's resources. */
+  /** The executor's own ops that only move or read files, and so do not take its resources. */
   readonly fileOps?: readonly string[];
   readonly options?: Table;
   /** A task without a session, for the person at this computer. It may run again after an interruption. */
@@ -56,23 +56,23 @@ export interface SessionExecutor<Own extends object = object, Table extends Opti
     readonly task: string;
     run(context: LocalContext, services: Services & Own): Promise<JsonObject>;
   };
-  /** Prepares what its ops need. @throws ExecutorUnusable when this computer lacks something */
+  /** Prepares what the executor's ops need. @throws ExecutorUnusable when this computer lacks something */
   open?(host: ExecutorHost<Table>): Promise<Opened<Own>>;
-  /** The fault that an error of `open` stands for, if it is one of this executor's own. */
+  /** Returns the fault for an error of `open`, if the error is specific to this executor. */
   faultOf?(error: Error): ExecutorFault | undefined;
 }
 
-/** What a local task gets: never the arguments of its job, because anybody at the socket may write them. */
+/** What a local task receives. It omits the job's arguments, because anybody at the socket may write them. */
 export type LocalContext = Pick<TaskContext, 'jobId' | 'terms' | 'signal' | 'progress'> &
   Partial<Pick<TaskContext, 'attempt' | 'timeoutMs'>>;
 
-/** What `open` gets. */
+/** What `open` receives. */
 export interface ExecutorHost<Table extends OptionTable = OptionTable> {
   readonly options: OptionValues<Table & typeof SESSION_OPTIONS>;
   readonly log: Logger;
   /** A private folder, removed at the end. */
   readonly scratch: string;
-  /** A marker for the next child process, see process/marker.ts. */
+  /** Returns a marker for the next child process; see process/marker.ts. */
   nextMarker(): string;
   /** Offers the tasks with these attributes from now on; undefined withdraws them, and `reelhost health` shows `fault`. */
   offer(attributes: JsonObject | undefined, fault?: ExecutorFault): void;
@@ -83,9 +83,9 @@ export interface Opened<Own extends object> {
   readonly services: Own;
   /** Facts about the tasks, for the gateway and for `reelhost status`. */
   readonly attributes?: JsonObject;
-  /** It starts with this fault, and offers its tasks later. */
+  /** If set, the executor starts with this fault, and offers its tasks later. */
   readonly fault?: ExecutorFault;
-  /** Tries now to end the fault that it has reported. Never rejects. */
+  /** Tries at once to clear the fault that the executor has reported. Never rejects. */
   retry?(): Promise<unknown>;
   close?(): Promise<void> | void;
 }
@@ -100,7 +100,7 @@ export async function serveSessions<Own extends object, Table extends OptionTabl
 ): Promise<number> {
   const table = { ...SESSION_OPTIONS, ...executor.options } as typeof SESSION_OPTIONS & Table;
   const usage = `usage: reelhost executor ${executor.name} [options]\n\n${executor.about}\n\n${describeOptions(table)}`;
-  // Under `up`, a file that is missing now is no mistake in the command line. Each attempt to open reads it.
+  // Under `up`, a missing `--ca-file` is not a usage error, because each attempt to open reads it again.
   const isDeferred = retriesFaults() && !argv.includes('--check');
   const first = isDeferred ? { ...table, 'ca-file': { ...table['ca-file'], read: () => '' } } : table;
   const reread = () => readOptions(table, argv) as OptionValues<typeof table>;
@@ -142,7 +142,7 @@ async function serve<Own extends object, Table extends OptionTable>(
   const unfollow = hold.follow(options['state-dir']);
   let defineAll: ((attributes: JsonObject) => Record<string, TaskDefinition>) | undefined;
   const offer = (attributes: JsonObject | undefined, fault?: ExecutorFault): void => {
-    // What is offered first comes from the answer of `open`.
+    // Ignore calls before `open` has returned, because its result decides the first offer.
     if (defineAll === undefined) return;
     link.setFault(fault);
     const tasks = attributes === undefined ? {} : defineAll(attributes);
@@ -224,9 +224,9 @@ async function serve<Own extends object, Table extends OptionTable>(
 }
 
 function startFault(name: string, error: Error): ExecutorFault {
-  const cure =
+  const hint =
     error instanceof UsageError ? 'restore that file' : 'check that the temporary folder exists and has free space';
-  const fix = `${cure}; work resumes automatically`;
+  const fix = `${hint}; work resumes automatically`;
   return { code: 'executor_unavailable', message: `executor ${name} cannot start: ${error.message}`, fix };
 }
 
@@ -235,9 +235,9 @@ function sourceCacheOf(
   { diskReserveBytes = 0 }: Partial<Services>,
   log: Logger,
 ): NonNullable<Services['sourceCache']> {
-  // The limit may be lower than at the last start.
+  // Trim the cache, because the limit may be lower than at the last start.
   if (stateDir !== undefined && limitBytes !== undefined) new SourceCacheFolder(stateDir).trim(limitBytes);
-  // Ops share one, because it remembers evictions that are under way and stores whose ETags are no digests.
+  // Ops share one cache object, because it remembers running evictions, and stores whose ETags are not digests.
   let cache: SourceCache | undefined;
   return ({ sessionsDir, hostReserveBytes }) => {
     if (sessionsDir === undefined) return undefined;
@@ -285,14 +285,16 @@ function localDefinition<Own extends object>(
   };
 }
 
-/** A step runs by the rules of its script. A new `WorkHold` follows no gate, so it suspends nothing. */
+/**
+ * Applies the priority and pause rules of a step's script. A new `WorkHold` follows no gate, so it suspends nothing.
+ */
 function withStepRules<All extends Services>(services: All, { stepRules }: TaskContext): All {
   const { cpu_priority: priority = services.priority, ignore_pause: ignoresPause = false } = stepRules ?? {};
   if (priority === services.priority && !ignoresPause) return services;
   return { ...services, priority, hold: ignoresPause ? new WorkHold() : services.hold };
 }
 
-/** Runs the work while the source cache gives way to it, and writes a line about how it ended. */
+/** Runs the work while the source cache evicts to keep space free for it, and logs how it ended. */
 async function logged(
   order: JsonObject,
   context: TaskContext,

@@ -18,16 +18,16 @@ import { unpin } from './session/unpin.js';
 
 /** The ops that every session executor serves. */
 export const SESSION_OPS = { stage, read, publish, stat, close } as const satisfies OpTable;
-/** Those of them that may simply run again after an interruption. */
+/** The common ops that may run again after an interruption. */
 export const IDEMPOTENT_SESSION_OPS = ['stat', 'read'] as const;
 
-/** These confirm no new file, so they need no flush. */
+/** These ops create no file, so they need no flush. */
 const READING_OPS: ReadonlySet<string> = new Set(['read', 'stat', 'list', 'publish', 'ffprobe', 'close']);
 
-/** For these, `output_too_large` is about a file and not about the answer. */
+/** For these ops, `output_too_large` is about a file and not about the answer. */
 const OUTPUT_OPS: ReadonlySet<string> = new Set(['ffmpeg', 'render', 'publish']);
 
-/** Free space for the host where the broker names none, bytes. */
+/** The bytes to keep free for the host if the broker names no reserve. */
 const HOST_RESERVE_BYTES = 256 * 1024 ** 2;
 
 /** What the handler needs from the SDK's context. */
@@ -36,13 +36,13 @@ export interface OpContext {
   readonly timeoutMs: number;
   readonly mayPin?: boolean | undefined;
   progress(report: { stage: string; percent?: number; detail?: string }): void;
-  /** What the broker named when it greeted this executor. */
+  /** The terms that the broker sent in its handshake with this executor. */
   readonly terms?: { readonly sessionsDir: string | undefined; readonly hostReserveBytes: number };
 }
 
 /**
- * `own` are the ops of the executor besides those of every session. `warn` hears an op's warnings, with the id of the
- * gateway's job if the order names one.
+ * `own` are the ops of the executor besides those of every session. `warn` receives an op's warnings, with the id of
+ * the gateway's job if the order names one.
  * @throws TaskError; anything else an op throws is a bug and becomes `internal_error` without its message
  */
 export async function runSessionOp<S extends Services>(
@@ -61,7 +61,7 @@ export async function runSessionOp<S extends Services>(
   const { sessionsDir, hostReserveBytes = 0 } = context.terms ?? {};
   await checkSessionDir(job.session.dir, sessionsDir);
   const reserve = sessionsDir === undefined ? HOST_RESERVE_BYTES : hostReserveBytes;
-  // The folder is named after the session. An order that says otherwise gets no other session's files.
+  // Take the session's id from its folder's name, so that an order with another id gets no other session's files.
   const { dir } = job.session;
   const session = { id: basename(dir), dir, spec: job.session.spec };
   // Set if the op changes nothing but its target, so that the rest of the session need not be walked.
@@ -116,7 +116,7 @@ export async function runSessionOp<S extends Services>(
       cause: error,
     });
   } finally {
-    // What stays goes with the session.
+    // A pin that cannot be released here is removed with the session.
     if (staged?.mayHaveUnusedPins() ?? !READING_OPS.has(job.op))
       await releaseUnusedPins(dir, services.sessionMaxFiles).catch(() => undefined);
   }

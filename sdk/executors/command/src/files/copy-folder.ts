@@ -1,4 +1,4 @@
-/** Where an offered job has the copies of its inputs: in `SESSION/task-ID/in`. */
+/** Locates the folder in which an offered job has the copies of its inputs: `SESSION/task-ID/in`. */
 import { join } from 'node:path';
 import type { TaskContext } from '@reelhost/sdk';
 
@@ -8,8 +8,9 @@ export function copyFolderIn(sessionDir: string, home: string): string {
 }
 
 /**
- * Set only for a job that starts among these copies, which are its own to change. The broker says whether a job is the
- * step of a session's op, so no other job gets a folder by choosing its working directory.
+ * Returns the folder of input copies if the job starts inside it, in which case the job may change them. The broker
+ * says whether a job is the step of a session's op, so no other job gets such a folder by choosing its working
+ * directory.
  */
 export function copyFolderOf({ cwd, stepRules, terms }: TaskContext): string | undefined {
   const sessions = `${terms.sessionsDir}/`;

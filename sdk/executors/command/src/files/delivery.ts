@@ -1,6 +1,6 @@
 /**
- * Brings the outputs of a task to their place beside `out`. They wait in a hidden folder there until all are whole and
- * flushed. A runner chooses only what follows the name of `out`, and no link is made or followed.
+ * Delivers a task's outputs to the folder of `out`. They wait in a hidden staging folder there until all are complete
+ * and flushed. A runner chooses only what follows the name of `out`, and no link is made or followed.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import { createReadStream, mkdirSync, rmdirSync } from 'node:fs';
@@ -16,18 +16,18 @@ import { aliasOf, extensionOf, outFolderOf, outNameOf } from './out-name.js';
 import { entryAt, type Move, OutputMoves, type Places } from './output-moves.js';
 import { MAX_OUTPUTS, shortList } from './output-rule.js';
 
-/** The runner sends one file while this host fetches the ones before it. */
+/** Several outputs are fetched at once, so that the runner sends one file while this host downloads earlier ones. */
 const FILES_AT_ONCE = 8;
-/** One process serves a task, so the task's folders with another id are left from a crash. */
+/** Prefixes this process's staging folders. One process serves a task, so a crash has left those with another id. */
 const PROCESS_ID = randomUUID();
-/** The end of the latest commit into each folder. */
+/** For each output folder, the promise of the latest commit into it. */
 const turns = new Map<string, Promise<unknown>>();
 
 /** A file or folder that another host has made. */
 export interface Output {
-  /** What follows the name of `out`. */
+  /** The part of the output's path that follows the name of `out`. */
   readonly suffix: string;
-  /** Its place in the session. A folder has none. */
+  /** The file's path in the session, and its size. Undefined for a folder. */
   readonly file?: { readonly path: string; readonly bytes: number } | undefined;
 }
 
@@ -35,7 +35,10 @@ export class Delivery {
   #folder: string;
   readonly #name: string;
 
-  /** @param taskFiles real paths that each job of the task reads. Their logs are protected as those of an input are */
+  /**
+   * @param taskFiles the real paths of files that each job of the task reads. Their database logs are protected like
+   *   those of an input
+   */
   constructor(
     out: string,
     private readonly input: InputGuard,
@@ -47,7 +50,10 @@ export class Delivery {
     this.#name = outNameOf(out);
   }
 
-  /** Named after the work and not the job, because a step comes back from a crash as a new job. */
+  /**
+   * The parent of the staging folders. Its name comes from the task and `out`, because a step has a new job id after a
+   * crash.
+   */
   get #hidden(): string {
     const digest = createHash('sha256').update(`${this.job.task}/${this.#name}`).digest('hex');
     return `${this.#folder}/.reelhost-${digest.slice(0, 16)}.partial`;
@@ -57,7 +63,11 @@ export class Delivery {
     return `${this.#hidden}/${PROCESS_ID}-${this.job.jobId}`;
   }
 
-  /** Fails before any work is done, if the outputs could not be written. @returns the real path of their folder */
+  /**
+   * Creates the output folder, checks that it is writable, and removes abandoned staging folders. Call it before any
+   * work is done.
+   * @returns the real path of the output folder
+   */
   async prepare(): Promise<string> {
     await access(`${this.#folder}/.`).catch(({ code }: NodeJS.ErrnoException) => {
       if (code !== 'ENOTDIR') return;
@@ -73,7 +83,7 @@ export class Delivery {
     return this.#folder;
   }
 
-  /** Makes the empty folder in which the outputs wait, and returns its path. @throws TaskError `output_blocked` */
+  /** Creates an empty staging folder, and returns its path. @throws TaskError `output_blocked` */
   async open(): Promise<string> {
     await this.discard();
     if ((await entryAt(this.#hidden))?.isSymbolicLink())
@@ -83,7 +93,10 @@ export class Delivery {
     return this.#partial;
   }
 
-  /** Replaces what an earlier call has fetched. @throws TaskError `invalid_output`, `invalid_args`, and what `publish` throws */
+  /**
+   * Downloads the outputs into the staging folder, and replaces what an earlier call has fetched.
+   * @throws TaskError `invalid_output`, `invalid_args`, and what `publish` throws
+   */
   async fetch(session: Pick<MediaSession, 'publish'>, outputs: readonly Output[]): Promise<void> {
     const named = outputs.map(({ suffix, file }) => ({ to: `${this.#partial}/${this.#checked(suffix)}`, file }));
     if (hasTooManyEntries(outputs)) throw invalid(`more than ${MAX_OUTPUTS} files and folders`);
@@ -106,14 +119,15 @@ export class Delivery {
   }
 
   /**
-   * Replaces files and adds to folders. If anything is in the way, nothing moves.
-   * @param places from a caller that holds the folders open, so that no rename or link can redirect the move
+   * Moves the staged outputs into the output folder, where they replace files and add to existing folders. If the check
+   * before the move finds an output blocked, nothing moves.
+   * @param places given by a caller that holds both folders open, so that no rename or link can redirect the move
    * @returns the job's warnings
    * @throws TaskError `output_blocked`
    */
   async commit(places: Places = { from: this.#partial, to: this.#folder }): Promise<string[]> {
     const done = await inTurn(this.#folder, () => this.#moveAll(places));
-    // Also the folders above, because the job that has made one may not have flushed it yet.
+    // Flush the parent folders too, because another job may have created one without flushing it yet.
     for (const inner of new Set(done.flatMap(({ name }) => foldersAbove(name)))) await flushFolder(places.to + inner);
     const replaced = [
       ...done.flatMap(({ name, backup }) => (backup === undefined ? [] : `${name.slice(1)} (backup: ${backup})`)),
@@ -124,18 +138,21 @@ export class Delivery {
     return [`${WARNING_OPENINGS.replaced}${shortList(replaced).join(', ')} in ${this.#folder}; ${advice}`];
   }
 
-  /** @param folder another path to the folder of `out`, from a caller that holds it open */
+  /** Removes the staging folder. @param folder another path to the folder of `out`, from a caller that holds it open */
   async discard(folder = this.#folder): Promise<void> {
     const through = (path: string): string => folder + path.slice(this.#folder.length);
     await removeTree(through(this.#partial));
     try {
       rmdirSync(through(this.#hidden));
     } catch {
-      // It was never made, or another job uses it.
+      // The parent folder was never created, or another job uses it.
     }
   }
 
-  /** A playlist that lists its segments under the alias would be broken here. A single file has no others to name. */
+  /**
+   * Rejects outputs that mention the runner's alias for `out`, because a playlist that lists its segments under the
+   * alias would be broken on this host. A single output has no others to refer to, so it is not checked.
+   */
   async #refuseAliasIn(files: readonly string[]): Promise<void> {
     const alias = aliasOf(this.#name);
     if (alias === undefined || files.length < 2) return;
@@ -169,7 +186,10 @@ export class Delivery {
     return moves.apply(planned);
   }
 
-  /** A rename that fails after others have succeeded would leave the outputs of two runs side by side. */
+  /**
+   * Checks in advance that outputs can be renamed into the subfolder `inner`. A rename that failed after others had
+   * succeeded would leave the outputs of two runs side by side.
+   */
   async #requireReachable({ from, to }: Places, inner: string): Promise<void> {
     const problem = await access(to + inner, constants.W_OK).then(
       async () => (await stat(to + inner)).dev !== (await stat(from)).dev && 'on another file system',
@@ -187,7 +207,7 @@ export class Delivery {
   }
 }
 
-/** The jobs of a batch may end together, and each must find the files of the one before. */
+/** Serializes the commits into a folder. The jobs of a batch may end together, and each must see the earlier files. */
 async function inTurn<Result>(folder: string, work: () => Promise<Result>): Promise<Result> {
   const turn = (turns.get(folder) ?? Promise.resolve()).then(work, work);
   turns.set(folder, turn);
@@ -198,7 +218,7 @@ async function inTurn<Result>(folder: string, work: () => Promise<Result>): Prom
   }
 }
 
-/** For `/a/b`, the empty string and `/a`. */
+/** Lists the parent folders of a path. For `/a/b`, they are the empty string and `/a`. */
 function foldersAbove(name: string): string[] {
   const parts = name.split('/');
   return parts.slice(1).map((_, at) => parts.slice(0, at + 1).join('/'));
@@ -213,7 +233,7 @@ async function contains(file: string, ascii: string): Promise<boolean> {
   return false;
 }
 
-/** The folders within a name take disk space too, whether or not the runner lists them. */
+/** Counts the folders within the outputs' paths too, because they take disk space even if the runner omits them. */
 function hasTooManyEntries(outputs: readonly Output[]): boolean {
   const entries = new Set<string>();
   for (const { suffix } of outputs)

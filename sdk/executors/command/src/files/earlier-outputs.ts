@@ -1,6 +1,6 @@
 /**
- * Tells a task's earlier outputs from the user's own files, where `out` lies inside an input folder. A hidden file beside
- * `out` has a line for each delivered file. A file without a line, or one that has changed since, is the user's.
+ * Distinguishes a task's earlier outputs from the user's own files when `out` lies inside an input folder. A hidden
+ * record beside `out` has a line for each delivered file. A file that has no line, or has changed since, is the user's.
  */
 import { hash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
@@ -10,7 +10,7 @@ import { isBackup, nameBeforeBackup } from '@reelhost/daemon/internal';
 import { outFolderOf, outNameOf } from './out-name.js';
 
 export const OUTPUT_RECORD = '.reelhost-outputs';
-/** Anything may lie under the record's name. */
+/** Flags for opening the record, whose name may have been taken by a link or a FIFO. */
 const PLAIN_FILE = constants.O_NOFOLLOW | constants.O_NONBLOCK;
 const MAX_VERDICTS = 50_000;
 const verdicts = new Map<string, boolean>();
@@ -27,9 +27,10 @@ interface Entry {
 }
 
 /**
- * Call it before the files move, so that no crash leaves one without its line. It never throws, because without a line
- * a later job only refuses to replace the file.
- * @param from holds the outputs @param to the folder of `out`
+ * Adds a line to the record for each staged file. Call it before the files move, so that no crash leaves one without
+ * its line. It never throws, because without a line a later job only refuses to replace the file.
+ * @param from the staging folder
+ * @param to the folder of `out`
  */
 export async function recordOutputs(work: Work, from: string, to: string): Promise<void> {
   try {
@@ -45,11 +46,14 @@ export async function recordOutputs(work: Work, from: string, to: string): Promi
       .then(() => record.sync())
       .finally(() => record.close());
   } catch {
-    // See above.
+    // A missing line only makes a later job refuse to replace the file.
   }
 }
 
-/** Leaves out what the task has delivered for any `out`. @param records their paths; a missing one is empty */
+/**
+ * Filters out the files that the task has delivered, for any `out`.
+ * @param records the paths of the records to search; a missing record counts as empty
+ */
 export async function withoutDelivered<Each extends Entry>(
   task: string,
   files: readonly Each[],
@@ -67,7 +71,11 @@ export async function withoutDelivered<Each extends Entry>(
   });
 }
 
-/** A line is written before its file arrives, so a batch searches once for each version. @param at where the name begins */
+/**
+ * Whether the record lists this file. The answer is cached for each version of a file, which is safe because a line is
+ * written before its file arrives.
+ * @param at the index in `real` at which the recorded name begins
+ */
 function isDelivered(lines: ReadonlySet<string>, task: string, { real, stats }: Entry, at: number): boolean {
   const key = `${task}\0${real}\0${at} ${stats.size} ${stats.mtimeNs} ${stats.ctimeNs}`;
   const verdict = verdicts.get(key) ?? hasLine(lines, task, unhidden(real).slice(at), stats);
@@ -76,7 +84,7 @@ function isDelivered(lines: ReadonlySet<string>, task: string, { real, stats }: 
   return verdict;
 }
 
-/** A line does not show its `out`, but the name of an output begins with it. */
+/** Tries each prefix of the file's first path component as `out`, because a line is a hash and does not reveal it. */
 function hasLine(lines: ReadonlySet<string>, task: string, name: string, stats: BigIntStats): boolean {
   for (let length = `${name}/`.indexOf('/'); length >= 0; length -= 1)
     if (isRecorded(lines, { task, out: name.slice(0, length) }, name, stats)) return true;
@@ -97,9 +105,10 @@ export class EarlierOutputs {
   }
 
   /**
-   * It looks at the record after the entries were listed, because other jobs deliver meanwhile.
-   * @param entries those of one folder
-   * @param named the real paths that the job names. A folder of outputs among them is an input with all that it holds
+   * Filters the task's earlier outputs out of a folder's entries. It reads the record after the entries were listed,
+   * because other jobs deliver meanwhile.
+   * @param entries the entries of one folder
+   * @param named the real paths that the job names. A folder of outputs among them stays an input, with all its content
    */
   async without<Each extends Entry>(entries: readonly Each[], named: ReadonlySet<string>): Promise<readonly Each[]> {
     const folder = await this.#folder;
@@ -121,8 +130,8 @@ export class EarlierOutputs {
   }
 
   /**
-   * A program may read its earlier outputs, such as a checkpoint, so whoever waits must hear that it did not get them.
-   * The text is the same for all jobs, so a batch prints it once.
+   * Warns if earlier outputs were left out, because the program may need one, such as a checkpoint. The text is the
+   * same for all jobs, so a batch prints it once.
    */
   get warnings(): string[] {
     if (!this.#hasLeftOut) return [];
@@ -138,13 +147,15 @@ export class EarlierOutputs {
   }
 }
 
-/** The backup of an output has that output's size and time, and is no more of an input than it was. */
+/**
+ * Whether a line matches the file. The backup of an output matches too, because it keeps the output's size and time.
+ */
 function isRecorded(lines: ReadonlySet<string>, work: Work, name: string, stats: BigIntStats): boolean {
   const names = isBackup(name) ? [name, nameBeforeBackup(name)] : [name];
   return names.some((each) => lines.has(lineOf(work, each, stats)));
 }
 
-/** A hidden backup begins with a dot, which the output's name lacks. */
+/** Removes the leading dot from the name of a hidden backup, so that it begins like the output's name. */
 function unhidden(path: string): string {
   return isBackup(path) ? path.replace(/\/\.(?=[^/]*$)/, '/') : path;
 }

@@ -21,7 +21,7 @@ describe.runIf(requires('faulty-disk'))('on a failing disk', () => {
     await delivery.commit();
   }
 
-  test('no output is overlooked, but one that vanishes is no fault', async () => {
+  test('a disk error fails the listing of outputs, but an output that vanishes does not', async () => {
     for (const error of ['EIO', 'ENOTCONN', 'ECONNABORTED', 'ESTALE', 'EHOSTDOWN']) {
       await disk.fail({ call: 'getattr', path: /^a/, lasting: true, error });
       await expect(sortOutputs(disk.dir, 'a'), error).rejects.toMatchObject({ syscall: 'lstat' });

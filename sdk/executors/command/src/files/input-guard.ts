@@ -9,9 +9,9 @@ import { throwIfDiskError } from '@reelhost/daemon/internal';
 export type InputGuard = string | InputSet;
 
 export interface InputSet {
-  /** Of the files, and of the links by which the job names them. */
+  /** The paths of the input files, and of the links by which the job names them. */
   readonly paths: ReadonlySet<string>;
-  /** @throws the disk error that hides the answer */
+  /** Whether this file is an input. @throws a disk error that prevents the check */
   has(real: string, stats: Stats): boolean;
   /** Whether this real path is an input folder, or lies inside one. */
   overlaps(out: string): boolean;
@@ -28,7 +28,7 @@ export async function inputSetOf(guard: InputGuard): Promise<InputSet> {
   return {
     paths: new Set(real && folder ? [real, join(folder, basename(guard))] : []),
     has(_real, stats) {
-      // The program has read its input, so the input's disk matters only if an output would replace a file.
+      // The program has read its input, so an error of the input's disk matters only if an output would replace a file.
       if (stats.isFile()) throwIfDiskError(failure);
       return input?.dev === stats.dev && input.ino === stats.ino;
     },

@@ -1,23 +1,23 @@
-/** What a task's latest jobs have found under the paths that they name. It outlasts a restart, and never fails a job. */
+/** Remembers what a task's latest jobs found under their input paths. It survives a restart, and never fails a job. */
 import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 
-/** The path that has been unused for longest is forgotten first. */
+/** The history's capacity. The path that has been unused for longest is forgotten first. */
 const MAX_PATHS = 256;
 
-/** Times are Unix milliseconds. */
+/** What the latest scan found under one input path. Times are Unix milliseconds. */
 export interface Sighting {
   readonly digest: string;
   readonly seenAt: number;
-  /** The last change was no earlier than this. It is 0 if none is known. */
+  /** A lower bound for the time of the last change, or 0 if no change is known. */
   readonly changedAt: number;
 }
 
 export class InputHistory {
   readonly #sightings: Map<string, Sighting>;
 
-  /** @param file only the task's own process writes it */
+  /** @param file where the history is stored. Only the task's own process writes it */
   constructor(private readonly file?: string) {
     try {
       this.#sightings = new Map(file === undefined ? [] : JSON.parse(readFileSync(file, 'utf8')));
@@ -27,7 +27,8 @@ export class InputHistory {
   }
 
   /**
-   * @param dateChange asked only after a change; it may know a later time than that of the last sighting
+   * Records the digest that a scan has found under `path`.
+   * @param dateChange called only after a change; it may return a later time for it than that of the last sighting
    * @returns a time at or after which the path has changed, or 0
    */
   async note(path: string, digest: string, seenAt: number, dateChange: () => Promise<number>): Promise<number> {
@@ -48,11 +49,11 @@ export class InputHistory {
       mkdirSync(dirname(this.file), { recursive: true, mode: 0o700 });
       writeWhole(this.file, JSON.stringify([...this.#sightings]), { flush: false });
     } catch {
-      // This process still knows them, and the next job writes them again.
+      // The history remains in memory, and the next job tries to save it again.
     }
   }
 
-  /** One from before the clock was set back would make every job warn. */
+  /** Ignores a sighting in the future, which would make every job warn after the clock was set back. */
   #sightingOf(path: string): Sighting | undefined {
     const sighting = this.#sightings.get(path);
     return sighting && sighting.seenAt <= Date.now() ? sighting : undefined;

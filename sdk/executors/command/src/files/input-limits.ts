@@ -1,18 +1,18 @@
-/** The limits on the number, the size and the paths of a job's inputs. */
+/** Checks the number, the size and the paths of a job's inputs against their limits. */
 import type { InputLimits } from '@reelhost/daemon/internal';
 
-/** They leave room for the folders of a session above the copy. */
+/** The limits on an input's path leave space for the session's folders above its copy. */
 const MAX_PATH_BYTES = 3_000;
 const MAX_PATH_DEPTH = 128;
 const MAX_NAME_BYTES = 255;
 
-/** Says which limit these totals are beyond, and ends with the advice to raise it. */
+/** Returns a message if the totals exceed a limit. The message ends with the advice to raise that limit. */
 export function excessOf(entries: number, bytes: number, { maxFiles, maxBytes }: InputLimits): string | undefined {
   if (entries > maxFiles) return `the inputs have more than ${maxFiles} files and folders; raise max_input_files`;
   return bytes > maxBytes ? `the inputs have more than ${maxBytes} bytes; raise max_input_bytes` : undefined;
 }
 
-/** Why a relative path cannot be that of an input. */
+/** Returns the reason why a relative path is not allowed for an input, or undefined. */
 export function pathProblem(path: string): string | undefined {
   if (Buffer.byteLength(path) > MAX_PATH_BYTES) return `has a path of more than ${MAX_PATH_BYTES} bytes`;
   const names = path.split('/');
@@ -24,7 +24,7 @@ export function pathProblem(path: string): string | undefined {
   return undefined;
 }
 
-/** Empty for a name at the top. */
+/** Returns the parent of a relative path, which is empty for a top-level name. */
 export function parentOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf('/')));
 }

@@ -1,17 +1,20 @@
-/** Decides where a path that the user names lies among the other inputs. */
+/** Decides the position of a named input relative to the job's other inputs. */
 import { lstat, realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isWithin } from '@reelhost/daemon/internal';
 
 /** A path that the user has named, with its `..` resolved. */
 export interface WrittenPath {
-  /** It leads to the same entry, and keeps each link that no `..` has left. */
+  /** A path to the same entry without `..`. It keeps every link, except those that a `..` stepped out of. */
   readonly written: string;
-  /** The linked folders that a `..` has left, and the folders above them. */
+  /** The linked folders that a `..` stepped out of, and their parent folders. */
   readonly left: readonly string[];
 }
 
-/** A `..` leads to the parent of a link's target, as it does for the kernel. @param path absolute */
+/**
+ * Resolves each `..` in an absolute path. As in the kernel, a `..` after a link leads to the parent of its target.
+ * @param path an absolute path
+ */
 export async function withoutDots(path: string): Promise<WrittenPath> {
   const left: string[] = [];
   let written = '/';
@@ -26,11 +29,12 @@ export async function withoutDots(path: string): Promise<WrittenPath> {
 }
 
 /**
- * A link keeps its own name and place, because that is how the other inputs refer to it. Two kinds of links are
- * resolved: those that a `..` leaves, and those that are only another way to the working directory.
- * @param written from {@link withoutDots}
+ * Returns the absolute path that determines an input's position among the others. A link keeps its own name and
+ * position, because that is how the other inputs refer to it. Two kinds of links are resolved: those that a `..` steps
+ * out of, and those that are only another way to the working directory.
+ * @param written the result of {@link withoutDots}
  * @param cwd a real path
- * @param resolved what any path of the job has `left`, so `link/a` finds `link/../b` as `../b`
+ * @param resolved the `left` folders of all the job's paths, so that `link/a` finds `link/../b` as `../b`
  */
 export async function placeOf(written: string, cwd: string, resolved: ReadonlySet<string>): Promise<string> {
   let shared = written;
@@ -43,7 +47,7 @@ export async function placeOf(written: string, cwd: string, resolved: ReadonlySe
   return place;
 }
 
-/** The innermost folder that holds all these places, each under its own name. */
+/** Returns the innermost folder that is a proper ancestor of all these paths. */
 export function commonFolder(places: readonly string[]): string {
   let common = dirname(places[0] ?? '/');
   for (const place of places) while (!isWithin(dirname(place), common)) common = dirname(common);

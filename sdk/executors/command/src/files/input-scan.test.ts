@@ -5,7 +5,7 @@ import { DEFAULT_INPUT_LIMITS } from '@reelhost/daemon/internal';
 import { expect, onTestFinished, test } from 'vitest';
 import { scanInputs } from './input-scan.js';
 
-test('an old output that was set aside on SMB is no input of a later job', async ({ signal }) => {
+test('an old output that was set aside on SMB is not an input of a later job', async ({ signal }) => {
   const cwd = mkdtempSync(join(tmpdir(), 'scan-'));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
   for (const name of ['.notes.old', '.reelhost-39d05ac91250.old']) writeFileSync(join(cwd, name), '');

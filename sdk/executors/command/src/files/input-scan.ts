@@ -1,6 +1,6 @@
 /**
  * Finds the files and folders that a job's inputs name, and checks the limits. It reads no content. It follows a link
- * that the user names. A link inside a folder counts only if it leads to an input, so no file travels by surprise.
+ * that the user names. A link inside a folder counts only if it leads to an input, so no file is sent unexpectedly.
  */
 import { isUtf8 } from 'node:buffer';
 import type { BigIntStats } from 'node:fs';
@@ -15,38 +15,38 @@ import { commonFolder, placeOf, type WrittenPath, withoutDots } from './input-pl
 import type { InputPaths } from './path-arguments.js';
 
 const AT_ONCE = 64;
-/** The outputs of other jobs wait in such a folder, see delivery.ts. */
+/** Matches the staging folders of other jobs; see delivery.ts. */
 const WAITING_OUTPUTS = /^\.reelhost-[0-9a-f]{16}\.partial$/;
 
 /** A path that the user has named. */
 export interface NamedPath {
   readonly argument: string;
-  /** Absolute, as the user has written it. */
+  /** The absolute path, as the user has written it. */
   readonly path: string;
-  /** See `placeOf`. */
+  /** The path that determines the input's position among the others; see `placeOf`. */
   readonly place: string;
   readonly real: string;
 }
 
 export interface FoundFile {
-  /** From the common folder. */
+  /** The path relative to the inputs' common folder. */
   readonly path: string;
   readonly real: string;
   readonly stats: BigIntStats;
-  /** The outermost named path that holds it. */
+  /** The outermost named path that contains the file. */
   readonly under: NamedPath;
 }
 
 export interface FoundInputs {
-  /** The paths of each argument, from the common folder. */
+  /** The paths of each argument, relative to the inputs' common folder. */
   readonly args: Record<string, string | string[]>;
-  /** Each comes after its parent. */
+  /** The folders, each listed after its parent. */
   readonly folders: string[];
   readonly files: readonly FoundFile[];
   readonly named: readonly NamedPath[];
-  /** The places of the named paths that lie in no other one. */
+  /** The `place` of each named path that is not inside another one. */
   readonly places: readonly string[];
-  /** The real paths of the records of outputs in the folders. */
+  /** The real paths of the output records (earlier-outputs.ts) that the scan found. */
   readonly records: readonly string[];
 }
 
@@ -54,7 +54,7 @@ export interface ScanOptions {
   readonly cwd: string;
   readonly limits: InputLimits;
   readonly signal: AbortSignal;
-  /** Inside a folder they are no inputs, so a job that runs again gets what its first run got. */
+  /** Excludes earlier outputs from input folders, so that a job that runs again gets the inputs of its first run. */
   readonly earlierOutputs: EarlierOutputs | undefined;
 }
 
@@ -76,7 +76,7 @@ export async function scanInputs(
   });
   const common = commonFolder(named.map(({ place }) => place));
   const scan = new Scan(common, new Set(named.map(({ real }) => real)), options);
-  // Outer paths go first, so a file inside a named folder travels with that folder, whichever job names it.
+  // Add outer paths first, so that a file inside a named folder is sent with that folder, whichever job names it.
   for (const each of [...named].sort((a, b) => a.place.length - b.place.length)) await scan.addNamed(each);
   const args = Object.entries(given).map(([name, { isArray }]) => {
     const paths = named.filter(({ argument }) => argument === name).map(({ place }) => relative(common, place));
@@ -86,7 +86,7 @@ export async function scanInputs(
   return { args: Object.fromEntries(args), folders: [...folders], files: [...files.values()], named, places, records };
 }
 
-/** Knows each file by its real path, and by its device and inode. */
+/** Returns a guard that recognizes each input file by its real path, or by its device and inode. */
 export function guardOf({ files, named }: FoundInputs): InputGuard {
   const known = new Set(files.flatMap(({ real, stats }) => [real, `${Number(stats.dev)} ${Number(stats.ino)}`]));
   const places = named.filter(({ real }) => known.has(real)).map(({ place }) => place);
@@ -101,7 +101,7 @@ export function inputChanged(path: string): TaskError {
   return new TaskError('input_changed', `${path} changed while it was read; try again when nothing writes to it`);
 }
 
-/** For a file that was there a moment ago. */
+/** Converts the error of reading an input that existed a moment ago, so a missing file is `input_changed`. */
 export function readError(path: string, error: unknown): unknown {
   const { code, syscall } = error as NodeJS.ErrnoException;
   if (syscall === undefined) return error;
@@ -152,7 +152,7 @@ class Scan {
     if (!stats.isFile()) throw this.#invalid(path, 'is neither a regular file nor a folder; move it out of the inputs');
     this.files.set(path, entry);
     this.#bytes += Number(stats.size);
-    this.#requireRoomFor(0);
+    this.#requireCapacityFor(0);
   }
 
   async #addFolder({ path, real, under }: FoundFile, inside: readonly string[]): Promise<void> {
@@ -166,7 +166,7 @@ class Scan {
     const names = listed
       .map(String)
       .filter((name) => name !== OUTPUT_RECORD && !WAITING_OUTPUTS.test(name) && !isSetAside(name));
-    this.#requireRoomFor(names.length);
+    this.#requireCapacityFor(names.length);
     const entries = await inBatches(names.sort(), async (name) => {
       const inner = `${real}/${name}`;
       return { path: `${path}/${name}`, real: inner, stats: await statsOf(inner), under };
@@ -185,7 +185,7 @@ class Scan {
     throw this.#invalid(link.path, `is a link that leads out of the inputs, to ${real}; name that as an input too`);
   }
 
-  #requireRoomFor(entries: number): void {
+  #requireCapacityFor(entries: number): void {
     requireWithin(this.folders.size + this.files.size + entries, this.#bytes, this.options.limits);
   }
 

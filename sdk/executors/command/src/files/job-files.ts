@@ -1,4 +1,4 @@
-/** Decides which of a job's values are paths, and so what a sandbox shows. docs/reference/task-sandbox.md */
+/** Decides which of a job's values are paths, and so what its sandbox shows. See docs/reference/task-sandbox.md. */
 import { dirname } from 'node:path';
 import { placeholdersOf } from '@reelhost/daemon/command-task';
 import { isWithin, runScript, type TaskSandbox } from '@reelhost/daemon/internal';
@@ -6,13 +6,13 @@ import { TaskError } from '@reelhost/sdk';
 import { outNameOf } from './out-name.js';
 import { type InputPaths, inputPathsOf, pathOf } from './path-arguments.js';
 
-/** As on a fleet, outputs begin in an empty folder of their own, which hides no input. */
+/** An empty folder for outputs inside the sandbox. Like the output folder on a fleet, it hides no input. */
 export const OUT_FOLDER = '/reelhost/out';
 
-/** What a job's values open to its sandbox. All paths are absolute. */
+/** The files that a job's values expose to its sandbox. All paths are absolute. */
 export type JobFiles = (OneFile | NamedInputs | FleetCopy) & { readonly out: JobOut | undefined };
 
-/** The task lacks the key `inputs`. */
+/** A job of a task without the key `inputs`. */
 interface OneFile {
   readonly kind: 'oneFile';
   readonly file: string | undefined;
@@ -28,22 +28,22 @@ interface NamedInputs {
 /** An offered job of a task with `inputs`. */
 interface FleetCopy {
   readonly kind: 'fleetCopy';
-  /** It holds the job's own copies of its inputs, which the program may change. */
+  /** The folder with the job's own copies of its inputs, which the program may change. */
   readonly folder: string;
-  /** The inputs outside it, from the task's `defaults`. */
+  /** The inputs outside `folder`, which come from the task's `defaults`. */
   readonly others: readonly string[];
 }
 
 export interface JobOut {
   readonly path: string;
-  /** Where the program sees the folder of `out`. Apart, it is at {@link OUT_FOLDER}. */
+  /** Where the program sees the folder of `out`: at its own path, or (`apart`) at {@link OUT_FOLDER}. */
   readonly place: 'ownPath' | 'apart';
 }
 
 export const NO_FILES: JobFiles = { kind: 'oneFile', file: undefined, out: undefined };
 
 export interface JobPaths {
-  /** They replace the job's own values. */
+  /** The resolved paths, which replace the job's own values of the same names. */
   readonly values: Readonly<Record<string, string | readonly string[] | undefined>>;
   readonly files: JobFiles;
   /** Where the program starts, unless the task has a `working_dir`. */
@@ -98,7 +98,7 @@ export async function jobPaths(
   };
 }
 
-/** The inputs that are the user's own files and not copies. */
+/** Lists the inputs that are the user's own files and not copies. */
 export function originalsOf(files: JobFiles): readonly string[] {
   switch (files.kind) {
     case 'oneFile':
@@ -120,13 +120,15 @@ function outValue(out: JobOut | undefined): { out?: string } {
   return { out: out.place === 'ownPath' ? out.path : `${OUT_FOLDER}/${outNameOf(out.path)}` };
 }
 
-/** What to add to the error of a failed program, which may have expected the folder `out` to exist. Never rejects. */
+/**
+ * Returns advice for the error of a failed program if `out` is an existing folder but lacks its slash. Never rejects.
+ */
 export async function slashAdvice(out: string | undefined, signal: AbortSignal): Promise<string> {
   if (out === undefined || outNameOf(out) === '' || !(await isFolder(out, signal).catch(() => false))) return '';
   return `; to write into the existing folder ${out}, end out with a slash`;
 }
 
-/** A shell asks, because on a mount that hangs a call of this process would hold up other jobs. */
+/** Checks in a shell, because on a hung mount a system call of this process would block other jobs. */
 async function isFolder(path: string, signal: AbortSignal): Promise<boolean> {
   return (await runScript('[ -d "$1" ]', [path], signal)).exitCode === 0;
 }

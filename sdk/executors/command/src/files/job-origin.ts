@@ -1,4 +1,4 @@
-/** Asks the broker where a job comes from, and when it came. */
+/** Asks the broker who submitted a job, and when. */
 import { BrokerClient, type TaskContext } from '@reelhost/sdk';
 import { pathOf } from './path-arguments.js';
 
@@ -6,7 +6,7 @@ interface JobFacts {
   readonly task?: string;
   readonly state?: string;
   readonly parent?: unknown;
-  /** The broker leaves out large ones. */
+  /** The broker omits large arguments. */
   readonly args?: { readonly out?: unknown } | null;
   readonly cwd?: string;
   readonly created_at?: number | null;
@@ -24,7 +24,7 @@ export async function isFromWatch(
     for (let id: unknown = jobId; typeof id === 'string'; ) {
       const { data } = await client.inspect('job', { id });
       const { submitter, parent } = (data ?? {}) as { submitter?: unknown; parent?: unknown };
-      // A broker that records no submitter leaves the question open.
+      // If the broker records no submitter, assume a watch, whose rules are stricter.
       if (submitter === 'watch' || submitter === undefined) return true;
       id = parent;
     }
@@ -34,17 +34,19 @@ export async function isFromWatch(
   }
 }
 
-/** From when on a job's inputs should stay as they are. Times are Unix milliseconds. */
+/** The times after which a change to a job's inputs deserves a warning, in Unix milliseconds. */
 export interface InputsDue {
-  /** The job's submission, or the end of the last job that it has waited for, which may have made them. */
+  /** The job's submission, or the end of its last dependency if that is later, because it may have made the inputs. */
   readonly all: number;
-  /** The `out` of each such job of the same task. That job ran elsewhere, so it has made nothing else here. */
+  /**
+   * The `out` of each completed dependency of the same task. Such a job ran elsewhere, so it wrote nothing else here.
+   */
   readonly outs: readonly string[];
-  /** For the files that are no outputs of those jobs. It counts their start in place of their end. */
+  /** Like `all`, for files outside `outs`. It uses the start of those same-task dependencies instead of their end. */
   readonly others: number;
 }
 
-/** @param defaultOut of the job's task @throws if the broker cannot say */
+/** @param defaultOut the `out` in the task's `defaults` @throws if the broker cannot say */
 export async function inputsDue(
   socketPath: string | undefined,
   { jobId, task, after = [] }: Pick<TaskContext, 'jobId' | 'task' | 'after'>,
@@ -57,7 +59,7 @@ export async function inputsDue(
     let others = all;
     const outs: string[] = [];
     for (const each of after) {
-      // An earlier job may have left the history.
+      // Retention may have removed the dependency.
       const earlier = await read(each.jobId).catch((): JobFacts => ({}));
       const args = earlier.task === task && earlier.state === 'completed' ? earlier.args : undefined;
       const out = args && (args.out ?? defaultOut);
@@ -71,7 +73,11 @@ export async function inputsDue(
   }
 }
 
-/** A step is as old as its outermost script. @returns Unix milliseconds @throws if the broker cannot say */
+/**
+ * Returns when a job was submitted. For a step, that is the submission of its outermost script.
+ * @returns Unix milliseconds
+ * @throws if the broker cannot say
+ */
 export async function submittedAt(socketPath: string | undefined, jobId: string): Promise<number> {
   const client = await BrokerClient.connect({ socketPath });
   try {
@@ -83,7 +89,11 @@ export async function submittedAt(socketPath: string | undefined, jobId: string)
   }
 }
 
-/** When the broker started. A sleep of the computer makes it later. @returns Unix milliseconds @throws if it cannot say */
+/**
+ * Returns when the broker started, from its uptime. The result is later by any time that the computer has slept.
+ * @returns Unix milliseconds
+ * @throws if the broker cannot say
+ */
 export async function hostStartedAt(socketPath: string | undefined): Promise<number> {
   const client = await BrokerClient.connect({ socketPath });
   try {

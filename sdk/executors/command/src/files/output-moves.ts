@@ -1,24 +1,24 @@
 /**
- * Moves finished outputs into the real folder, as `fateOf` decides. Only a backup lists that folder, so the usual
- * cost does not grow with the files that are there. Order of events: `plan`, which changes nothing → `apply`.
+ * Moves finished outputs into the real folder, as `decideReplacement` decides. Only a backup lists that folder, so the
+ * usual cost does not grow with the files that are there. Order of events: `plan`, which changes nothing → `apply`.
  */
 import type { Stats } from 'node:fs';
 import { chmod, lchown, lstat, readdir } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { haveSameBytes, keepBackups, replaceFile, throwIfDiskError } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
-import { type ExistingFile, fateOf, narrowedMode, type ReplaceRules, stemOf } from './existing-file.js';
+import { decideReplacement, type ExistingFile, narrowedMode, type ReplaceRules, stemOf } from './existing-file.js';
 import type { InputSet } from './input-guard.js';
 
-/** Paths that lead to the folder in which the outputs wait, and to the folder of `out`. */
+/** Paths to the staging folder (`from`) and to the folder of `out` (`to`). */
 export interface Places {
   readonly from: string;
   readonly to: string;
 }
 
-/** A file, or a new folder with all that it holds. */
+/** The planned move of a file, or of a new folder with all its content. */
 export interface Move {
-  /** Its path below both places, with a leading slash. */
+  /** The output's path below both folders, with a leading slash. */
   readonly name: string;
   readonly action: 'create' | 'keep' | 'replace' | 'replaceAndWarn' | 'backUp';
   readonly existing: Stats | undefined;
@@ -43,7 +43,10 @@ export class OutputMoves {
     return moves;
   }
 
-  /** Decides again where another process has taken a name since the plan. @returns what has happened */
+  /**
+   * Carries out the moves, and plans one again if another process has taken its name meanwhile.
+   * @returns the moves that were made
+   */
   async apply(moves: readonly Move[]): Promise<Move[]> {
     const done: Move[] = [];
     for (const move of await this.#withBackups(moves)) {
@@ -53,12 +56,12 @@ export class OutputMoves {
     return done;
   }
 
-  /** All backups come first, so that no output moves if one of them fails. */
+  /** Makes all backups before the first move, so that no output moves if a backup fails. */
   async #withBackups(moves: readonly Move[]): Promise<Move[]> {
     const names = moves.filter(({ action }) => action === 'backUp').map(({ name }) => name);
     const paths = names.map((name) => this.places.to + name);
     const stems = names.map((name) => stemOf(this.folder + name, this.rules));
-    // A script may read several outputs, or a folder of them, with a pattern.
+    // A script may read several outputs, or a folder of them, with a pattern that must not match their backups.
     const areParts = moves.length > 1 || names.some((name) => dirname(name) !== '/');
     const backups = (await keepBackups(paths, stems, areParts)).map((path) => basename(path));
     return moves.map((move) => (move.action === 'backUp' ? { ...move, backup: backups.shift() } : move));
@@ -71,13 +74,13 @@ export class OutputMoves {
     const output = await lstat(from);
     const facts = { path, kind: kindOf(existing), mode: existing.mode, isInput: this.inputs.has(path, existing) };
     const made = { kind: output.isDirectory() ? 'folder' : 'file', mode: output.mode } as const;
-    const ifSame = fateOf({ ...facts, hasSameBytes: true }, made, this.rules);
-    const otherwise = fateOf({ ...facts, hasSameBytes: false }, made, this.rules);
+    const ifSame = decideReplacement({ ...facts, hasSameBytes: true }, made, this.rules);
+    const otherwise = decideReplacement({ ...facts, hasSameBytes: false }, made, this.rules);
     const mustCompare = ifSame.action !== otherwise.action && existing.size === output.size;
-    const fate = mustCompare && (await haveSameBytes(from, to)) ? ifSame : otherwise;
-    if (fate.action === 'block')
-      throw new TaskError('output_blocked', `an output cannot replace ${path}: ${fate.reason}`);
-    return fate.action === 'merge' ? this.plan(name) : [{ name, action: fate.action, existing }];
+    const decision = mustCompare && (await haveSameBytes(from, to)) ? ifSame : otherwise;
+    if (decision.action === 'block')
+      throw new TaskError('output_blocked', `an output cannot replace ${path}: ${decision.reason}`);
+    return decision.action === 'merge' ? this.plan(name) : [{ name, action: decision.action, existing }];
   }
 
   /**
@@ -99,7 +102,7 @@ export class OutputMoves {
   }
 }
 
-/** Undefined if nothing is there. It follows no link. */
+/** Returns the stats of a path without following a link, or undefined if nothing is there. */
 export function entryAt(path: string): Promise<Stats | undefined> {
   return lstat(path).catch((error: NodeJS.ErrnoException) =>
     error.code === 'ENOENT' ? undefined : Promise.reject(error),
@@ -115,10 +118,10 @@ function kindOf(stats: Stats): ExistingFile['kind'] {
 /** Makes the output readable by no more users than the file that it replaces. */
 async function limitAccess(output: string, replaced: Stats): Promise<void> {
   const made = await lstat(output);
-  // Only a member can give a file to a group.
+  // This may fail, because only a member of a group can give a file to it.
   await lchown(output, -1, replaced.gid).catch(() => undefined);
   const { mode, gid } = await lstat(output);
-  // A new group gains nothing by the change, because the replaced file's group bits may be the mask of an ACL.
+  // The new group must gain no rights from the change, because the replaced file's group bits may be an ACL's mask.
   const own = narrowedMode(mode, made.mode, gid === made.gid);
   const narrowed = narrowedMode(own, replaced.mode, gid === replaced.gid);
   // Some file systems have no modes.

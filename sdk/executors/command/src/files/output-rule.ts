@@ -1,6 +1,6 @@
 /**
- * What counts as a task's output, on a fleet and in a sandbox: the files and folders whose paths begin with `out`. It also
- * decides what becomes of a job whose program has written something else.
+ * Decides what counts as a task's output, on a fleet and in a sandbox: the files and folders whose paths begin with
+ * `out`. It also decides whether a job warns or fails when its program has written something else.
  */
 import { isUtf8 } from 'node:buffer';
 import { type TreeEntry, walkTree } from '@reelhost/daemon/folder-tree';
@@ -8,17 +8,20 @@ import { MAX_DEPTH, WARNING_OPENINGS } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { extensionOf } from './out-name.js';
 
-/** Files and folders that one job may return. */
+/** The maximum number of files and folders that one job may return. */
 export const MAX_OUTPUTS = 10_000;
 const MAX_NAMES_SHOWN = 20;
 
 export interface Written extends TreeEntry {
-  /** Its path from the folder, as UTF-8. If only its type keeps it from being an output, that follows. */
+  /**
+   * The relative path, as UTF-8. If only the entry's type disqualifies it as an output, the type follows in brackets.
+   */
   readonly name: string;
 }
 
 /**
- * Lists a folder by name, and follows no link. `others` has only the top of a folder that does not match.
+ * Sorts a folder's entries into outputs and others, ordered by name, and follows no link. Of a folder that does not
+ * match `out`, `others` lists only the top.
  * @throws TaskError `invalid_output`, `output_too_large`
  */
 export async function sortOutputs(
@@ -50,14 +53,14 @@ export async function sortOutputs(
   return { outputs, others };
 }
 
-/** What a program that has succeeded has written. */
+/** The files that a successful program has written. */
 export interface RunFiles {
   /** The last name of `out`. Undefined if the job was given none. */
   readonly out: string | undefined;
   readonly hasOutputs: boolean;
-  /** A {@link shortList} of what stays behind: other files, and changes to inputs. */
+  /** A {@link shortList} of what is not delivered: other files, and changes to inputs. */
   readonly leftovers: readonly string[];
-  /** A {@link shortList} of what stays behind far from the job's files, and so is never taken for the result. */
+  /** A {@link shortList} of undelivered files that lie far from the job's files, and so never count as its result. */
   readonly strays?: readonly string[];
 }
 
@@ -69,7 +72,8 @@ const LOSSES = {
 } as const;
 
 /**
- * Leftovers may be scratch files, so they are a warning. If `out` has got nothing, they are taken for the result.
+ * Warns of undelivered files, which may be scratch files. If the job has an `out` but no outputs, it fails instead,
+ * because the leftovers are probably its result.
  * @returns the job's warnings
  * @throws TaskError `output_missing`
  */
@@ -93,7 +97,7 @@ function fixFor(out: string, leftovers: readonly string[]): string {
   return `give the program "{out}" as its output, or let a script copy the result there`;
 }
 
-/** The first names, and the number of the others. */
+/** Returns the first names of a list, followed by the number of the others. */
 export function shortList(names: readonly string[], shown = MAX_NAMES_SHOWN): string[] {
   const more = names.length - shown;
   return more > 0 ? [...names.slice(0, shown), `and ${more} more`] : [...names];

@@ -4,13 +4,13 @@ import { pathArrayOf } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 
 export interface InputPaths {
-  /** Absolute, but not normalized, so that `link/..` keeps its meaning. */
+  /** The paths are absolute, but not normalized, so that `link/..` keeps its meaning. */
   readonly paths: readonly string[];
-  /** The value was an array, so the task gets one. */
+  /** Whether the value was an array, in which case the task receives an array too. */
   readonly isArray: boolean;
 }
 
-/** The value as an absolute path. Only `out` may end with a slash. @throws TaskError `invalid_args` */
+/** Returns the value as an absolute path. Only `out` may end with a slash. @throws TaskError `invalid_args` */
 export function pathOf(name: string, value: unknown, cwd = process.cwd()): string {
   const text = typeof value === 'string' || typeof value === 'number' ? String(value) : '';
   const isOutFolder = name === 'out' && text.endsWith('/') && /[^/]/.test(text);
@@ -20,14 +20,11 @@ export function pathOf(name: string, value: unknown, cwd = process.cwd()): strin
       final: true,
     });
   }
-  // Not normalized: `link/..` keeps its meaning.
+  // Do not normalize the path, so that `link/..` keeps its meaning.
   return isAbsolute(text) ? text : `${cwd}/${text}`;
 }
 
-/**
- * A value is a path or an array of paths.
- * @throws TaskError `invalid_args`
- */
+/** Reads the value of an input argument, which is a path or an array of paths. @throws TaskError `invalid_args` */
 export function inputPathsOf(name: string, value: unknown, cwd = process.cwd()): InputPaths {
   const array = pathArrayOf(value);
   const paths = (array ?? [value]).map((each: unknown) => {

@@ -1,6 +1,7 @@
 /**
- * Finds when a job's inputs last changed, so that a batch does not mix two versions in silence. A file's change time
- * shows any way of saving it. The history shows what leaves no such time: a removed file, a swapped folder or link.
+ * Finds when a job's inputs last changed, so that a batch does not silently mix two versions. A file's change time
+ * reveals any way of saving it. The input history reveals changes that leave no such time: a removed file, or a swapped
+ * folder or link.
  */
 import { createHash } from 'node:crypto';
 import { lstat, realpath } from 'node:fs/promises';
@@ -17,20 +18,20 @@ const MAX_NAMES_SHOWN = 5;
 
 type SeenFile = Pick<FoundFile, 'real' | 'stats'> & { readonly under: { readonly place: string } };
 
-/** Times are Unix milliseconds. */
+/** The result of scanning a job's inputs. Times are Unix milliseconds. */
 export interface SeenInputs {
   readonly task: string;
   readonly out: string | undefined;
   readonly files: readonly SeenFile[];
-  /** The named paths that lie in no other one. */
+  /** The named paths that are not inside another one. */
   readonly places: readonly string[];
-  /** The records of outputs in the input folders. */
+  /** The paths of the output records (earlier-outputs.ts) in the input folders. */
   readonly records: readonly string[];
   /** When the scan began. */
   readonly at: number;
 }
 
-/** @returns the paths that have changed after they were due, without the task's own outputs */
+/** Lists the inputs that have changed after the times in `due`, except the task's own outputs. */
 export async function savedSince(due: InputsDue, seen: SeenInputs, history: InputHistory): Promise<string[]> {
   const outFolder = seen.out && (await realFolderOf(seen.out));
   const made = await Promise.all(due.outs.map(async (out) => `${await realFolderOf(out)}/${outNameOf(out)}`));
@@ -51,10 +52,13 @@ export async function savedSince(due: InputsDue, seen: SeenInputs, history: Inpu
   return [...new Set(saved.flat())];
 }
 
-/** The text is the same for all jobs that have met the same change, so a batch prints it once. */
+/**
+ * Builds the warning about changed inputs. It is equal for all jobs that saw the same change, so a batch prints it
+ * once.
+ */
 export function savedWarnings(paths: readonly string[]): string[] {
   if (paths.length === 0) return [];
-  // The files of an editor or of Git must not crowd out the document.
+  // List hidden files last, so that those of an editor or of Git do not push the document out of the short list.
   const sorted = [...paths].sort((a, b) => a.split('/.').length - b.split('/.').length);
   const names = shortList(sorted, MAX_NAMES_SHOWN).join(', ');
   return [`${WARNING_OPENINGS.changedInputs}${names}; if a batch must have one version, submit it again`];
@@ -64,14 +68,17 @@ function realFolderOf(out: string): Promise<string> {
   return realpath(outFolderOf(out)).catch(() => resolve(outFolderOf(out)));
 }
 
-/** Without inodes, which some file systems number anew at each mount. */
+/** Hashes the paths, sizes and times of files. It omits inodes, which some file systems renumber at each mount. */
 function digestOf(files: readonly SeenFile[]): string {
   const hash = createHash('sha256');
   for (const { real, stats } of files) hash.update(`${real}\0${stats.size} ${stats.mtimeNs}\0`);
   return hash.digest('hex').slice(0, 32);
 }
 
-/** When the named path or a folder in it last changed. The folders on the way to `out` change with every delivery. */
+/**
+ * Returns when the named path or a folder in it last changed. It skips the output folder and its parents, which change
+ * with deliveries.
+ */
 async function lastMove(place: string, files: readonly SeenFile[], outFolder: string | undefined): Promise<number> {
   const folders = files.map(({ real }) => dirname(real)).filter((folder) => isWithin(folder, place));
   let latest = 0;
@@ -82,7 +89,7 @@ async function lastMove(place: string, files: readonly SeenFile[], outFolder: st
   return latest;
 }
 
-/** A time in the future comes from another clock, such as a file server's, and says nothing. */
+/** Returns 0 for a time in the future, which comes from another clock, such as a file server's. */
 function pastTime(ms = 0n): number {
   return ms > Date.now() ? 0 : Number(ms);
 }

@@ -1,27 +1,30 @@
 /**
- * Knows which offered tasks could not start now, so that the gateway sends their jobs to other hosts. A task is blocked
- * while one of its jobs waits. If that job leaves, the task stays blocked until something changes that it has waited for.
+ * Tracks which offered tasks could not start now, so that the gateway sends their jobs to other hosts. A task is
+ * blocked while one of its jobs waits. If that job leaves the host, the task stays blocked until its blocker changes.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { BrokerClient } from '@reelhost/sdk';
 import { fieldsOf } from './task-op.js';
 
-const LOOK_EVERY_MS = 1_000;
-/** After this time a task gets another job, even if nothing has changed. */
+const POLL_EVERY_MS = 1_000;
+/** After this time a task is unblocked, even if its blocker has not changed. */
 const LONGEST_BLOCK_MS = 600_000;
-/** The same for an obstacle that cannot be watched, such as a full queue. */
+/** The time limit for a blocker that cannot be watched, such as a full queue. */
 const UNWATCHED_BLOCK_MS = 30_000;
-/** With the other reasons, such as a pause or a missing executor, the gateway stops sending jobs anyway. */
-const LASTING = ['slot', 'resource', 'queue'];
+/**
+ * The reasons for waiting that keep a task blocked after its job has left. With other reasons, such as a pause or a
+ * missing executor, the gateway stops sending jobs anyway.
+ */
+const PERSISTENT_REASONS = ['slot', 'resource', 'queue'];
 
 /** The field `waiting` of a job, as the broker shows it. */
 export type Waiting = Readonly<Record<string, unknown>>;
 
-/** The wait of one job. */
+/** Tracks whether one job blocks its task. */
 export interface Block {
-  /** Returns whether the job is blocked. One that only waits for its executor to start is not. */
+  /** Returns whether the job is blocked. A job that only waits for its executor to start is not. */
   update(waiting: Waiting): Promise<boolean>;
-  /** The job has ended, or has left. */
+  /** Call this when the job has ended, or has left the host. */
   end(): void;
 }
 
@@ -44,7 +47,7 @@ export class BlockedTasks {
     let isOver = false;
     const block: Block = {
       update: async (waiting) => {
-        const isBlocked = waiting['reason'] !== undefined && (await this.#obstacleOf(task, waiting)) !== undefined;
+        const isBlocked = waiting['reason'] !== undefined && (await this.#blockerOf(task, waiting)) !== undefined;
         if (isOver) return false;
         latest = isBlocked ? waiting : undefined;
         if (isBlocked) this.#blocks.set(block, task);
@@ -54,8 +57,8 @@ export class BlockedTasks {
       },
       end: () => {
         isOver = true;
-        const isLasting = LASTING.includes(String(latest?.['reason']));
-        if (latest !== undefined && isLasting && !this.#lingering.has(task)) void this.#linger(task, latest);
+        const isPersistent = PERSISTENT_REASONS.includes(String(latest?.['reason']));
+        if (latest !== undefined && isPersistent && !this.#lingering.has(task)) void this.#linger(task, latest);
         if (this.#blocks.delete(block)) this.onChange();
       },
     };
@@ -64,36 +67,38 @@ export class BlockedTasks {
 
   async #linger(task: string, waiting: Waiting): Promise<void> {
     this.#lingering.add(task);
-    const obstacle = await this.#obstacleOf(task, waiting);
-    const looks =
-      obstacle === undefined ? 0 : (obstacle === '' ? UNWATCHED_BLOCK_MS : LONGEST_BLOCK_MS) / LOOK_EVERY_MS;
-    for (let look = 0; look < looks; look += 1) {
-      await wait(LOOK_EVERY_MS, undefined, { ref: false });
-      if ((await this.#obstacleOf(task, waiting)) !== obstacle) break;
+    const blocker = await this.#blockerOf(task, waiting);
+    const polls = blocker === undefined ? 0 : (blocker === '' ? UNWATCHED_BLOCK_MS : LONGEST_BLOCK_MS) / POLL_EVERY_MS;
+    for (let poll = 0; poll < polls; poll += 1) {
+      await wait(POLL_EVERY_MS, undefined, { ref: false });
+      if ((await this.#blockerOf(task, waiting)) !== blocker) break;
     }
     this.#lingering.delete(task);
     this.onChange();
   }
 
-  /** A text that changes when the obstacle does. It is empty if that cannot be watched, and undefined without an obstacle. */
-  async #obstacleOf(task: string, { reason, resources: names }: Waiting): Promise<string | undefined> {
-    const ask = async (what: 'runtimes' | 'resources'): Promise<unknown> =>
+  /**
+   * Returns a text that changes when the blocker does. It is empty for a blocker that cannot be watched, and undefined
+   * if there is no blocker.
+   */
+  async #blockerOf(task: string, { reason, resources: names }: Waiting): Promise<string | undefined> {
+    const inspect = async (what: 'runtimes' | 'resources'): Promise<unknown> =>
       this.client.isConnected ? (await this.client.inspect(what).catch(() => undefined))?.data : undefined;
     const listOf = (value: unknown): Waiting[] => (Array.isArray(value) ? value.map(fieldsOf) : []);
     const idsOf = (jobs: unknown): unknown[] => listOf(jobs).map((job) => job['job_id']);
     if (reason === 'slot') {
-      const servers = listOf(await ask('runtimes')).filter(({ tasks }) => Object.hasOwn(fieldsOf(tasks), task));
+      const servers = listOf(await inspect('runtimes')).filter(({ tasks }) => Object.hasOwn(fieldsOf(tasks), task));
       const isFull = (one: Waiting): boolean => Number(one['in_flight']) >= Number(one['max_concurrency']);
       const isBlocked = servers.length > 0 && servers.every(isFull);
       return isBlocked ? JSON.stringify(servers.map(({ jobs }) => idsOf(jobs))) : undefined;
     }
     if (reason !== 'resource' || !Array.isArray(names)) return '';
-    const held = listOf(fieldsOf(await ask('resources'))['resources']).filter(
+    const held = listOf(fieldsOf(await inspect('resources'))['resources']).filter(
       ({ name, used }) => names.includes(name) && Number(used) > 0,
     );
     const hasResident = held.some(({ holders }) => listOf(holders).some(({ resident }) => resident !== undefined));
-    const runtimes = hasResident ? listOf(await ask('runtimes')) : [];
-    // A resident executor keeps its hold between jobs, but is then in nobody's way.
+    const runtimes = hasResident ? listOf(await inspect('runtimes')) : [];
+    // A resident executor keeps its hold between jobs, but blocks nothing while it is idle.
     const workOf = ({ job_id: id, executor, resident }: Waiting): unknown[] => {
       if (resident === undefined) return [id];
       if (resident === 'loading') return [executor];

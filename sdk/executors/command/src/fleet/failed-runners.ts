@@ -1,4 +1,7 @@
-/** Where a task's latest failed jobs have failed. It outlasts a standby or a restart of the sender, and never fails a job. */
+/**
+ * Records on which runners a task's latest jobs have failed. The record survives a standby or a restart of the sender,
+ * and never fails a job.
+ */
 import { hash } from 'node:crypto';
 import { appendFileSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -6,10 +9,12 @@ import { stateDirOf } from '@reelhost/daemon/internal';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 import type { TaskContext } from '@reelhost/sdk';
 
-/** Failed jobs whose records are kept for a retry. The oldest is forgotten first. */
+/** How many failed jobs are remembered for a retry. The oldest is forgotten first. */
 export const MAX_REMEMBERED = 10_000;
 
-/** Each line of the file is the JSON of a job's id and its runners. Only the task's own process writes it. */
+/**
+ * Stores one line of JSON for each failure: the job's id and its runners. Only the task's own process writes the file.
+ */
 export class FailedRunners {
   readonly #file: string | undefined;
   readonly #earlier = new Map<string, readonly string[]>();
@@ -27,7 +32,7 @@ export class FailedRunners {
     });
   }
 
-  /** What earlier processes have noted. */
+  /** Returns the runners that earlier processes have recorded for this job. */
   of(jobId: string): readonly string[] {
     return this.#earlier.get(jobId) ?? [];
   }
@@ -37,7 +42,7 @@ export class FailedRunners {
     if (!file || runnerIds.length === 0) return;
     tolerate(() => {
       mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-      // The line end comes first, so that a torn line does not take the next one with it.
+      // Write the newline first, so that a torn line does not corrupt the next one.
       appendFileSync(file, `\n${JSON.stringify([jobId, runnerIds])}`, { mode: 0o600 });
     });
   }

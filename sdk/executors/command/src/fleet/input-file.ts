@@ -3,7 +3,7 @@ import { access, constants, stat } from 'node:fs/promises';
 import { TaskError } from '@reelhost/sdk';
 import { SESSION_OPTIONS } from '@reelhost/session-ops/options';
 
-/** The quota of a session on the host that runs the task. */
+/** An input must fit into the default session quota of the host that runs the task. */
 export const MAX_INPUT_BYTES = Number(SESSION_OPTIONS['session-quota-bytes'].initial);
 
 /** @throws TaskError `invalid_args`, `input_too_large` */

@@ -2,10 +2,13 @@
 import { type JobOutcome, TaskError } from '@reelhost/sdk';
 import { fieldsOf, type TaskReply } from './task-op.js';
 
-/** @throws TaskError if the end says nothing about the input, so that the work moves to another host */
+/**
+ * Converts the task's outcome into fields of the reply.
+ * @throws TaskError if the outcome says nothing about the input, so that the work moves to another host
+ */
 export function endOf(outcome: JobOutcome): Partial<TaskReply> {
   if (outcome.state === 'completed') {
-    // As for the broker, a result with another exit code than 0 is a failure.
+    // Like the broker, treat a result with a non-zero exit code as a failure.
     const { exitCode } = fieldsOf(outcome.result);
     return { exitCode: typeof exitCode === 'number' ? exitCode : 0, resultJson: outcome.resultJson };
   }

@@ -8,7 +8,7 @@ import { alignStart, TailBuffer } from '@reelhost/session-ops/core/output-tail';
 import { copyFolderIn } from '../files/copy-folder.js';
 import type { Output } from '../files/delivery.js';
 import { shortList, sortOutputs } from '../files/output-rule.js';
-import { changesIn, type InputMarks } from './input-changes.js';
+import { changesIn, type InputFingerprints } from './input-changes.js';
 import { fieldsOf, type TaskReply } from './task-op.js';
 
 const STDERR_TAIL_BYTES = 16_384;
@@ -19,15 +19,21 @@ export interface RunPlace {
   readonly home: string;
   /** The folder of `out`. */
   readonly outDir: string;
-  /** Not `outDir`: the sender names `out`, and programs load code and settings from their working directory. */
+  /**
+   * The working directory. It is not `outDir`, because the sender chooses `out`, and programs load code and settings
+   * from their working directory.
+   */
   readonly cwd: string;
 }
 
-/** Each file moves to a number, because a session refuses many names that a program may choose. @throws TaskError */
+/**
+ * Lists the outputs, and renames each file to a number, because a session rejects many names that a program may choose.
+ * @throws TaskError
+ */
 export async function collectOutputs(
   { sessionDir, home, outDir, cwd }: RunPlace,
   out: string | undefined,
-  marks: InputMarks,
+  fingerprints: InputFingerprints,
 ): Promise<Pick<TaskReply, 'outputs' | 'ignored'>> {
   const written = await sortOutputs(outDir, out);
   const outputs: Output[] = [];
@@ -37,14 +43,16 @@ export async function collectOutputs(
     outputs.push({ suffix: name.slice(out?.length), ...(file && { file }) });
   }
   const ignored = written.others.map(({ name }) => name);
-  const { added, changed } = await changesIn(copyFolderIn(sessionDir, home), marks);
+  const { added, changed } = await changesIn(copyFolderIn(sessionDir, home), fingerprints);
   ignored.push(...changed.map((name) => `changes to ${name}`), ...added.map((name) => `beside file: ${name}`));
   // A program may have removed its working directory.
   for (const name of await readdir(cwd).catch(() => [])) ignored.push(`./${name}`);
   return { outputs, ignored: shortList(ignored) };
 }
 
-/** The task's warnings, the end of its standard error, and its standard output if the outcome has only a part of it. */
+/**
+ * Collects the task's warnings, the end of its standard error, and its standard output if the outcome has only a part.
+ */
 export async function collectStreams(
   { sessionDir, home }: RunPlace,
   jobId: string,
@@ -72,7 +80,10 @@ export async function collectStreams(
   return { stderr, warnings: readJobWarnings(outputDir, jobId), ...(stdout.bytes === stdoutBytes && { stdout }) };
 }
 
-/** A session outlives a reboot, and an executor need not have flushed its files. */
+/**
+ * Removes the input copies and flushes the run's folder. A session survives a reboot, and the task's executor need not
+ * have flushed its files.
+ */
 export async function flushRun({ sessionDir, home }: RunPlace): Promise<void> {
   await removeTree(copyFolderIn(sessionDir, home));
   await flushTree(join(sessionDir, home), { entries: Number.POSITIVE_INFINITY, depth: MAX_DEPTH }, () => true);

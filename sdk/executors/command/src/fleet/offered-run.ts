@@ -18,7 +18,7 @@ import {
 import { copyFolderIn } from '../files/copy-folder.js';
 import { outNameOf } from '../files/out-name.js';
 import type { BlockedTasks } from './blocked-tasks.js';
-import { markInputs } from './input-changes.js';
+import { fingerprintInputs } from './input-changes.js';
 import { prepareInputs } from './inputs/offered-inputs.js';
 import { endOf } from './offered-end.js';
 import { collectOutputs, collectStreams, flushRun } from './offered-outputs.js';
@@ -53,13 +53,13 @@ export async function runOffered(
     hostReserveBytes: job.terms.hostReserveBytes,
   };
   try {
-    // New for each run, so that a sender never fetches the files of two runs as one.
+    // Each run gets a new folder, so that a sender never mixes the files of two runs.
     const home = `task-${crypto.randomUUID()}`;
     const written = join(sessionDir, home, 'run');
     const place = { sessionDir, home, cwd: join(written, 'work'), outDir: join(written, 'out') };
     const copies = copyFolderIn(sessionDir, home);
     const inputs = await prepareInputs(offer, request, copies, job);
-    const marks = await markInputs(copies);
+    const fingerprints = await fingerprintInputs(copies);
     makePrivateFolder(place.cwd);
     makePrivateFolder(place.outDir);
     const step = await client.enqueue({
@@ -76,10 +76,11 @@ export async function runOffered(
     const watched = inputs.cwd === undefined ? written : join(sessionDir, home);
     const outcome = await awaitStep(client, step, job, watched, inputs.widen(bounds), blocked.watch(offer.task));
     const end = endOf(outcome);
-    if (end.exitCode !== 0) await requireRoom(sessionDir, bounds);
+    if (end.exitCode !== 0) await requireDiskSpace(sessionDir, bounds);
     const breach = await findBreach(written, bounds, new Map());
     if (breach !== undefined) throw breach;
-    const files = end.exitCode === 0 && (await collectOutputs(place, request.out && outNameOf(request.out), marks));
+    const files =
+      end.exitCode === 0 && (await collectOutputs(place, request.out && outNameOf(request.out), fingerprints));
     const streams = await collectStreams(place, step.jobId, outcome, job.terms);
     await flushRun(place);
     return { ...end, ...files, ...streams, ...(offer.isCommand && { isCommand: true }) } as JsonObject;
@@ -96,8 +97,8 @@ export async function runOffered(
   }
 }
 
-/** A program that fails on a full disk may succeed on another host. */
-async function requireRoom(folder: string, { hostReserveBytes }: SessionBounds): Promise<void> {
+/** Throws `disk_full` if this host's disk is full, because a program that failed here may succeed on another host. */
+async function requireDiskSpace(folder: string, { hostReserveBytes }: SessionBounds): Promise<void> {
   if ((await hostRoom(folder, hostReserveBytes)) < 0 || (await refusesWrites(folder)))
     throw hostDiskFull(hostReserveBytes);
 }

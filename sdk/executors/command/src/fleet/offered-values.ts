@@ -11,13 +11,14 @@ import { matcherOf } from './text-pattern.js';
 
 const SHOWN_CHARS = 64;
 const DECIMAL = /^[+-]?(?:\d{1,40}(?:\.\d{0,40})?|\.\d{1,40})(?:e[+-]?\d{1,3})?$/i;
-/** Control characters other than tabs and line ends, and halves of a character. */
+/** Matches control characters other than tabs and line ends, and unpaired surrogates. */
 const NOT_TEXT = /[^\P{Cc}\t\n\r]|\p{Cs}/u;
 
 type Allowed = Pick<Offer, 'task' | 'args' | 'ranges' | 'texts' | 'inputs'>;
 
 /**
- * What the task gets: the owner's own entry of a list, the number that a value means, or the text as it is.
+ * Validates the values, and returns what the task receives for each: the matching entry of the owner's list, the parsed
+ * number, or the unchanged text.
  * @throws TaskError `invalid_args`
  */
 export function allowedValues(offer: Allowed, values: Readonly<Record<string, unknown>>): Record<string, OfferedValue> {
@@ -37,7 +38,7 @@ function allowedValue(offer: Allowed, name: string, value: unknown): OfferedValu
   if (range !== undefined) return inRange(range, value) ?? only(describeRange(range));
   const text = entryOf(texts, name);
   if (text !== undefined) {
-    // The text may be long or secret, so it is not repeated.
+    // The text may be long or secret, so the error does not quote it.
     const problem = textProblem(text, value);
     return problem === undefined ? String(value) : refuse(`does not allow this ${name}: ${problem}`);
   }
@@ -48,7 +49,7 @@ function allowedValue(offer: Allowed, name: string, value: unknown): OfferedValu
   );
 }
 
-/** A command line gives text, so `dpi=300` and `g=1.0` mean the numbers in the list. */
+/** Finds a value in the owner's list. A command line gives text, so `dpi=300` and `g=1.0` also match numbers. */
 function listed(list: readonly OfferedValue[], value: unknown): OfferedValue | undefined {
   if (typeof value === 'object') return undefined;
   return list.find((each) => String(each) === String(value)) ?? list.find((each) => each === numberOf(value));
@@ -59,10 +60,12 @@ function inRange({ min, max, isWhole }: OfferedRange, value: unknown): number | 
   return number >= min && number <= max && (!isWhole || Number.isInteger(number)) ? number : undefined;
 }
 
-/** NaN unless it is a number or its decimal text. `Number` alone would also take "", " 1" and "0x10". */
+/**
+ * Returns NaN unless the value is a number or its decimal text. `Number` alone would also accept "", " 1" and "0x10".
+ */
 function numberOf(value: unknown): number {
   const isNumber = typeof value === 'number' || (typeof value === 'string' && DECIMAL.test(value));
-  // The sum turns -0 into 0.
+  // Adding 0 turns -0 into 0.
   return isNumber ? Number(value) + 0 : Number.NaN;
 }
 

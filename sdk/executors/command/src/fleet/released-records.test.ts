@@ -10,11 +10,11 @@ const STATE = join(import.meta.dirname, '../../../../../fixtures/releases/record
 const JOB = { task: 'render', terms: { sessionsDir: join(STATE, 'sessions') } };
 const RECORDED_AT = 1_700_000_000_000;
 
-it('knows when the gateway last answered', () => {
+it('reads from a released record when the gateway last answered', () => {
   expect(lastAnswerOf(STATE, 'https://gateway.example.com')).toBe(RECORDED_AT);
 });
 
-it('knows where a job has failed', () => {
+it('reads from a released record on which runners a job has failed', () => {
   expect(new FailedRunners(JOB).of('a'.repeat(32))).toEqual(['one', 'two']);
 });
 

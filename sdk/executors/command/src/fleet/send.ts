@@ -1,4 +1,7 @@
-/** Takes the jobs of a task with `gateway` to hosts that run them. The engine decides where a job goes, from its record. */
+/**
+ * Sends the jobs of a task with `gateway` to hosts that run them. The engine client decides where a job goes, from the
+ * job's record (`TaskJob`).
+ */
 import { once } from 'node:events';
 import { type Engine, type MediaSession, OpFailed, type WorkOptions } from '@reelhost/engine';
 import { TASK_JOB, TaskJob } from '@reelhost/engine/internal';
@@ -17,7 +20,7 @@ export interface RemoteRun {
   readonly options: Pick<WorkOptions, 'name' | 'requires' | 'maxOutputBytes'>;
   readonly output: SentOutput;
   engine(): Engine;
-  /** A session that moves to another host repeats this by itself. */
+  /** Stages the inputs. A session that moves to another host replays this by itself. */
   stage(session: MediaSession): Promise<unknown>;
   run(session: MediaSession): Promise<TaskReply>;
   fetch(session: MediaSession, reply: TaskReply): Promise<void>;
@@ -34,13 +37,13 @@ class TaskFailed extends OpFailed {
 }
 
 export class Sender {
-  /** By the id of the local job. */
+  /** The records of failed jobs, by the id of the local job. */
   readonly #failed = new Map<string, TaskJob>();
   #runners: FailedRunners | undefined;
-  /** Ends when the last of the jobs that must run alone has ended. */
+  /** Resolves when the last of the jobs that must run alone has ended. */
   #alone: Promise<unknown> = Promise.resolve();
 
-  /** Makes one attempt. */
+  /** Makes one attempt to run the job on the fleet. */
   async send(remote: RemoteRun, job: TaskContext): Promise<TaskReply> {
     const { op, options, output } = remote;
     this.#runners ??= new FailedRunners(job);
@@ -68,7 +71,7 @@ export class Sender {
       throw new TaskError('interrupted_too_often', message, { final: true, cause: error });
     } finally {
       ended.abort();
-      // A failed job's record is kept. A closure of this call would keep the list of its inputs too.
+      // Drop the closure, because a failed job's record is kept, and would keep the list of its inputs in memory.
       task.takeTurn = NO_TURN;
     }
   }
@@ -79,7 +82,7 @@ export class Sender {
     if (this.#failed.size > MAX_REMEMBERED) this.#failed.delete(oldest);
   }
 
-  /** The turn lasts until the attempt has ended. */
+  /** Waits for the earlier jobs that must run alone. This job's turn then lasts until its attempt has ended. */
   async #takeTurn(stopped: AbortSignal, ended: AbortSignal): Promise<void> {
     const before = this.#alone;
     this.#alone = once(ended, 'abort').then(() => before);
@@ -90,14 +93,14 @@ export class Sender {
 async function runInSession(session: MediaSession, remote: RemoteRun): Promise<TaskReply> {
   const { op, output } = remote;
   await remote.stage(session);
-  // Each round needs a move of the session, and the job's record limits those.
+  // The loop repeats only after the session has moved, and the job's record limits the number of moves.
   for (;;) {
     const reply = await remote.run(session);
     const { sessions } = output;
     try {
       await remote.fetch(session, reply);
     } catch (error) {
-      // The runner that has taken over does not have these files.
+      // Run the task again, because the runner that has taken over does not have its outputs.
       if (output.sessions > sessions && error instanceof OpFailed) continue;
       throw error;
     }

@@ -4,7 +4,7 @@ import { GatewayContact } from '@reelhost/daemon/internal';
 import { expect, it, onTestFinished } from 'vitest';
 import { SentContact } from './sent-contact.js';
 
-it('trusts the record of an answer only once a job from before the restart has come', async () => {
+it('uses the record of an earlier gateway reply only after a job from before the restart has arrived', async () => {
   const stateDir = mkdtempSync(`${tmpdir()}/contact-`);
   onTestFinished(() => rmSync(stateDir, { recursive: true }));
   new GatewayContact(stateDir, 'http://right.example').answered(20_000);

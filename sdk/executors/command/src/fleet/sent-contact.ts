@@ -1,15 +1,15 @@
 /**
- * Which jobs wait for a gateway that this process has not reached yet. A batch from before a restart does. Without such a
- * batch a new job fails soon, so that a script can fall back on this host.
+ * Decides whether jobs wait for a gateway that this process has not reached yet. They wait if a batch from before the
+ * host's restart is among them. Otherwise a new job fails soon, so that a script can fall back on this host.
  */
 import { GatewayContact, stateDirOf } from '@reelhost/daemon/internal';
 import type { TaskContext } from '@reelhost/sdk';
 
 export class SentContact {
-  /** All jobs share it. */
+  /** The contact with the gateway, which all jobs share. */
   current: GatewayContact | undefined;
 
-  /** Both functions answer in Unix milliseconds */
+  /** `submittedAt` and `hostStartedAt` return Unix milliseconds. */
   constructor(
     private readonly gateway: string,
     private readonly submittedAt: (jobId: string) => Promise<number>,
@@ -19,9 +19,10 @@ export class SentContact {
   async for({ jobId, terms }: Pick<TaskContext, 'jobId' | 'terms'>): Promise<GatewayContact> {
     this.current ??= new GatewayContact(stateDirOf(terms), this.gateway, Number.POSITIVE_INFINITY);
     if (this.current.isKnown) return this.current;
-    // If the broker cannot say, waiting loses less than failing.
+    // If the broker cannot say, treat the job as old, because waiting loses less than failing.
     const submittedAt = await this.submittedAt(jobId).catch(() => 0);
-    // The start of this process would not do, because a job that ends its standby is always older.
+    // Compare with the host's start and not this process's, because a job that ends a standby is older than the
+    // process.
     const startedAt = await this.hostStartedAt().catch(() => 0);
     this.current.countsFrom = Math.min(this.current.countsFrom, submittedAt < startedAt ? 0 : startedAt);
     return this.current;

@@ -3,10 +3,12 @@ import { fileErrorMessage, fullDiskCode } from '@reelhost/daemon/internal';
 import { EngineError, OpFailed, Refused } from '@reelhost/engine';
 import { TaskError } from '@reelhost/sdk';
 
-/** How a host before 0.7.0 refuses an op without `file`. It runs nothing then. */
+/** The message with which a host before 0.7.0 rejects an op without `file`, before it runs anything. */
 const OLD_HOST = 'args.file: Invalid input: expected string, received undefined';
 const UPGRADE = 'a job with inputs, or without a file, needs reelhost 0.7.0 or later there; upgrade that host';
-/** How a host before 0.8.0 refuses a folder as `out`. This sender gives it no other name that is not plain. */
+/**
+ * The message with which a host before 0.8.0 rejects a folder as `out`. Any other `out` that is sent is a plain name.
+ */
 const NO_FOLDERS = 'args.out: must be a plain file name';
 const UPGRADE_FOR_FOLDERS = 'an out that ends with a slash needs reelhost 0.8.0 or later there; upgrade that host';
 const TOKEN_ADVICE =
@@ -24,7 +26,7 @@ export function taskErrorOf(cause: unknown, { gateway, tokenFile, maxOutputBytes
     return new TaskError(reason, `on ${host}: ${problem}${limit}`, { cause });
   }
   if (cause instanceof Refused && cause.cause === 401) {
-    // Only a sender's token gets a reason, which also says what to do.
+    // The gateway gives a reason only for a sender's token, and that reason already says what to do.
     const advice = cause.detail === undefined ? `; ${TOKEN_ADVICE}` : `: ${cause.detail}`;
     return new TaskError(cause.code, `${gateway} does not accept the token in ${tokenFile}${advice}`, { cause });
   }
@@ -35,8 +37,8 @@ export function taskErrorOf(cause: unknown, { gateway, tokenFile, maxOutputBytes
 }
 
 /**
- * A runner's other limits have the same code, and `max_output_bytes` lifts none of them. An error in ReelBolt's protocol
- * has no field for the limit, so this looks for the number in the text. It depends on none of the words.
+ * Whether an error message mentions this limit. A runner's other limits have the same code, and `max_output_bytes`
+ * lifts none of them. ReelBolt's protocol has no field for the limit, so this searches the text for the number.
  */
 function namesLimit(detail: string, bytes: number): boolean {
   return detail.split(/\D/).includes(String(bytes));

@@ -1,4 +1,4 @@
-/** What a job takes along to the host that runs it: at most one file, or with the key `inputs`, files and folders. */
+/** Finds the files that are sent with a job: at most one file, or, with the key `inputs`, files and folders. */
 import { realpath } from 'node:fs/promises';
 import { basename } from 'node:path';
 import type { MediaSession } from '@reelhost/engine';
@@ -18,7 +18,7 @@ export interface SentFiles {
   readonly request: Pick<TaskRequest, 'file' | 'inputs'>;
   readonly guard: InputGuard;
   stage(session: Pick<MediaSession, 'stage'>): Promise<void>;
-  /** About files that have changed or do not travel. Read them after `stage`. */
+  /** Warnings about files that have changed or are not sent. Read them after `stage`. */
   readonly warnings?: readonly string[];
   /** What to add to the error of a failed program. */
   readonly failureNote?: string;
@@ -26,7 +26,11 @@ export interface SentFiles {
   release(): void;
 }
 
-/** Checks the files before any upload. @returns also the arguments that name no files @throws TaskError */
+/**
+ * Finds and checks the files before any upload.
+ * @returns the files, and as `values` the remaining arguments
+ * @throws TaskError
+ */
 export async function findFiles(
   task: InputTask,
   args: JsonObject,

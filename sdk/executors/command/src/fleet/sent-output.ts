@@ -20,7 +20,7 @@ export class SentOutput {
   readonly #files: OutputWriter | undefined;
   readonly #warnings: string[] = [];
   #endsWithinLine = false;
-  /** The latest progress, which an outage hides while it lasts. */
+  /** The latest progress report. During an outage, a report about the outage is shown instead. */
   #report: Report = { stage: 'waiting', detail: 'waiting for a host' };
   #outage: string | undefined;
 
@@ -60,7 +60,10 @@ export class SentOutput {
     this.job.progress(report ?? this.#report);
   }
 
-  /** Fetches standard output that the reply does not hold. Call it last: what it has written cannot be taken back. */
+  /**
+   * Fetches standard output that did not fit into the reply. Call it after the other fetches, because the output that
+   * it writes cannot be taken back.
+   */
   async fetch(session: MediaSession, { stdout }: TaskReply): Promise<void> {
     if (stdout === undefined) return;
     const write = (chunk: Buffer, _encoding: string, done: () => void): void => {
@@ -79,11 +82,11 @@ export class SentOutput {
     const log = new StderrLog(this.job.log.info);
     log.feed(Buffer.from(stderr));
     log.end();
-    // The short view of a job shows only the end of its log.
+    // Name the host again, because the short view of a job shows only the end of its log.
     if (stderr !== '') this.job.log.info(`ran on ${this.host}`);
   }
 
-  /** Adds them to the job's log and output, where they also explain a failure. Call it after `write`. */
+  /** Adds warnings to the job's log and output, where they can also explain a failure. Call it after `write`. */
   warn(warnings: readonly string[] = []): void {
     for (const warning of warnings) {
       this.job.log.warn(warning);
@@ -93,12 +96,12 @@ export class SentOutput {
     }
   }
 
-  /** Warns of what has stayed behind. @throws TaskError `output_missing` */
+  /** Warns of files that the runner did not send back. @throws TaskError `output_missing` */
   checkLeftovers({ outputs, ignored }: TaskReply, out: string | undefined): void {
     this.warn(checkLeftovers({ out, hasOutputs: outputs.length > 0, leftovers: ignored }, 'fleet'));
   }
 
-  /** Leaves the runner's warnings and this host's for whoever waits. Call it last. */
+  /** Stores the runner's warnings and this host's for commands such as `wait`. Call it last. */
   keepWarnings({ warnings }: TaskReply): void {
     keepWarnings(this.job, [...warnings, ...this.#warnings]);
   }
@@ -108,7 +111,9 @@ export class SentOutput {
     if (this.#outage === undefined) this.job.progress(report);
   }
 
-  /** Never the runner's own stage: `paused` would mark this job as suspended here. */
+  /**
+   * Reports the stage `fleet` instead of the runner's stage, because `paused` would mark this job as suspended here.
+   */
   #progress(detail: string, percent?: number): void {
     this.#show({
       stage: 'fleet',

@@ -1,6 +1,6 @@
 /**
- * One job of a task with `gateway`: stages the files, runs the op, fetches the outputs, and only then puts them in place.
- * Outputs always come from one run. If its runner is lost before all have arrived, the task runs again.
+ * Runs one job of a task with `gateway`: stages the files, runs the op, fetches the outputs, and only then delivers
+ * them. Outputs always come from one run. If its runner is lost before all have arrived, the task runs again.
  */
 
 import { fileErrorMessage, fullDiskCode, type GatewayContact, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
@@ -24,14 +24,14 @@ export interface SentTask extends InputTask {
   readonly gateway: string;
   readonly tokenFile: string;
   readonly defaults: JsonObject;
-  /** Its configuration lacks the key `inputs`. */
+  /** True if the task's configuration lacks the key `inputs`. */
   readonly needsFile: boolean;
-  /** Only a host with all of these gets a job. */
+  /** A host must have all these labels to get a job. */
   readonly labels: readonly string[];
   readonly maxOutputBytes: number;
   readonly replace: boolean | undefined;
   readonly sender: Sender;
-  /** All jobs share it. Call it before `engine`. */
+  /** Returns the contact with the gateway, which all jobs share. Call it before `engine`. */
   contact(job: TaskContext): Promise<GatewayContact>;
   /** @throws TaskError `token_missing` */
   engine(): Engine;
@@ -58,7 +58,8 @@ export async function runSent(task: SentTask, args: JsonObject, job: TaskContext
   });
   if (error === undefined) return raw(resultJson);
   const { type, message, retryable, details } = error;
-  // An executor's message is its author's, whose program may read it. An older runner marks a command only by the type.
+  // Name the host only in a command's error, because a program may parse an executor's own message. An older runner
+  // identifies a command only by the error's type.
   const place = isCommand === true || type === 'command_failed' ? `on ${output.host}: ` : '';
   throw new TaskError(type, place + message, {
     retryable,
@@ -135,7 +136,7 @@ function readReply(answer: unknown, { maxOutputBytes }: SentTask): TaskReply {
   throw new TaskError('output_too_large', `the outputs have ${bytes} bytes, but max_output_bytes is ${maxOutputBytes}`);
 }
 
-/** The runner knows only the alias of `out`, which would mean nothing to whoever reads an error or a warning here. */
+/** Replaces the runner's alias for `out` with its real name in errors and warnings, where the alias would confuse. */
 function withRealName(reply: TaskReply, out: string): TaskReply {
   const alias = aliasOf(out);
   if (alias === undefined) return reply;
@@ -151,7 +152,7 @@ function withRealName(reply: TaskReply, out: string): TaskReply {
   };
 }
 
-/** An executor's result stays untouched, because its fields are its author's. */
+/** Adds warnings to a command's result. An executor's result stays untouched, because its author defines its fields. */
 function withResultWarnings(reply: TaskReply, added: readonly string[]): TaskReply {
   if (reply.isCommand !== true || added.length === 0) return reply;
   const result = fieldsOf(JSON.parse(reply.resultJson));

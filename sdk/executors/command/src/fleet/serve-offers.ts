@@ -20,7 +20,7 @@ import { JOB_TYPE } from './task-op.js';
 import { matcherOf } from './text-pattern.js';
 import { untilStopped } from './until-stopped.js';
 
-/** The most slots that a bridge can have. An op only waits for its task, whose own limits apply. */
+/** The maximum number of a bridge's slots. An op only waits for its task, whose own limits apply. */
 const MAX_OPS = 64;
 
 const OPTIONS = {
@@ -58,10 +58,10 @@ export function serveOffers(argv: readonly string[]): Promise<number> {
   });
 }
 
-/** The ops that the ffmpeg executor serves on other hosts: `stage`, `publish` and `close`. */
+/** Serves `stage`, `publish` and `close` on a host without the ffmpeg executor, which otherwise serves these ops. */
 export function serveTransfers(argv: readonly string[]): Promise<number> {
   const about = 'Moves the files of offered tasks on a host without ffmpeg.';
-  // It runs no program, so nothing can write through a pin.
+  // Pins are safe, because this executor runs no program that could write through one.
   const open = async (): Promise<Opened<object>> => ({
     services: { canPin: () => true },
     attributes: { onlyOfferedTasks: true, knowsPins: true },

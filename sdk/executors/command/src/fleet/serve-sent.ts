@@ -43,7 +43,7 @@ const OPTIONS = {
   'ca-file': {
     value: 'FILE',
     help: 'PEM file with an additional CA',
-    // It is checked here, and read again later, because `join` may replace it.
+    // Check the file here, but return its path. It is read again later, because `join` may replace it.
     read(path: string): string {
       SESSION_OPTIONS['ca-file'].read(path);
       return path;
@@ -136,7 +136,7 @@ function serve(options: Options, log: Logger): Promise<void> {
     replace: options.replace,
     sender: new Sender(),
     contact: (job) => contact.for(job),
-    // Jobs share an engine, which lets their uploads take turns. A corrected token needs no restart.
+    // Jobs share an engine client, so that their uploads take turns. A corrected token needs no restart.
     engine() {
       const token = readToken(options['token-file']);
       const access = { gateway, token, ...(org !== undefined && { orgId: org }), [CONTACT]: contact.current };
@@ -159,7 +159,7 @@ function serve(options: Options, log: Logger): Promise<void> {
     socketPath: options.socket,
     maxConcurrency: concurrency,
     software: `reelhost-executor-fleet/${ownVersion(import.meta.url)}`,
-    // sent-output.ts writes the files itself.
+    // sent-output.ts writes the job's output files itself.
     keepOutput: false,
     onEvent: eventsTo(log),
     tasks: { [name]: definition },
@@ -167,14 +167,14 @@ function serve(options: Options, log: Logger): Promise<void> {
   return untilStopped(executor, log, { task: name, concurrency }).finally(() => task.shelf.close());
 }
 
-/** Lets `submit` find its own log among the inputs. */
+/** Declares the path arguments with their defaults, so that `submit` can detect its own log among the inputs. */
 function sentPathsOf({ inputs, defaults }: SentTask): JsonObject {
   const paths = ['file', ...inputs].map((name) => [name, defaults[name] ?? null] as const);
   const fits = Buffer.byteLength(JSON.stringify(paths)) <= MAX_DECLARED_BYTES;
   return Object.fromEntries(paths.map(([name, value]) => [name, fits ? value : null]));
 }
 
-/** The path is not repeated: it may be the token itself, given by mistake. */
+/** Reads the token. Errors do not quote the path, because the user may have given the token itself by mistake. */
 function readToken(file: string): string {
   let token: string;
   try {

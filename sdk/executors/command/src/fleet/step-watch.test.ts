@@ -30,7 +30,7 @@ it('hands a job back to its sender if the new process of its executor loads for 
   expect(step.cancel).toHaveBeenCalledOnce();
 });
 
-it('keeps a job through a long drain and a short load', async () => {
+it('does not hand a job back while its executor drains for long and then loads briefly', async () => {
   const { step, end } = waitFor('stopping', 'stopping', 'executor', 'slot');
   expect(await end).toEqual({ state: 'completed' });
   expect(step.cancel).not.toHaveBeenCalled();

@@ -1,4 +1,7 @@
-/** Waits for the step that runs an offered task. Passes its progress on, and gives up where a gateway's op would. */
+/**
+ * Waits for the step that runs an offered task, and relays its progress. It fails the op if the step exceeds a session
+ * limit, is interrupted, or waits too long.
+ */
 import { setTimeout as wait } from 'node:timers/promises';
 import { awakeClock } from '@reelhost/daemon/internal';
 import { type BrokerClient, type JobHandle, type JobOutcome, type TaskContext, TaskError } from '@reelhost/sdk';
@@ -7,10 +10,10 @@ import type { Block } from './blocked-tasks.js';
 import { CANNOT_START, fieldsOf } from './task-op.js';
 
 /** After this time without an executor, the sender gets its job back, which then moves or waits at the gateway. */
-const EXECUTOR_AWAY_MS = 30_000;
-/** The SDK gives a handler 10 s after a cancel, and a program gets SIGKILL after 5 s. */
+const EXECUTOR_UNAVAILABLE_MS = 30_000;
+/** How long a cancelled step may take to stop. The SDK gives a handler 10 s, and a program gets SIGKILL after 5 s. */
 const STOP_WITHIN_MS = 8_000;
-/** A gateway cuts a long detail, and the sender needs its end. */
+/** Limits the reason for waiting, because a gateway truncates a long detail and the sender needs its end. */
 const MAX_REASON_CHARS = 200;
 
 /** @throws TaskError, after it has cancelled the step */
@@ -30,7 +33,7 @@ export async function awaitStep(
     requireUninterrupted((await client.inspect('job', { id: step.jobId })).data);
     return outcome;
   } catch (error) {
-    // The session's folder is removed next, so the program should be gone.
+    // Wait for the program to stop, because the session's folder is removed next.
     await step.cancel({ waitMs: STOP_WITHIN_MS }).catch(() => undefined);
     throw error;
   } finally {
@@ -45,22 +48,22 @@ export async function awaitStep(
     for (let next: TaskError | number = WATCH_MS; ; next = await checkRunning(folder, bounds, new Map())) {
       if (next instanceof TaskError) throw next;
       await wait(next, undefined, { signal });
-      // The task goes on while the broker is away.
+      // The task keeps running while the broker is disconnected.
       const view = client.isConnected && (await client.inspect('job', { id: step.jobId }).catch(() => undefined));
       if (view) requireUninterrupted(view.data);
       const { state, waiting, suspended_since: suspendedSince } = fieldsOf(view ? view.data : {});
-      // A job that leaves must not end its task's block.
+      // Skip the update for a cancelled job, because its task must stay blocked after the job leaves.
       if (state === 'cancelled') continue;
       const { reason, message } = fieldsOf(waiting);
       const now = awakeClock.now();
       if (reason !== 'executor') servedAt = now;
-      if (now > servedAt + EXECUTOR_AWAY_MS)
-        throw new TaskError('handed_back', `no executor has served the task for ${EXECUTOR_AWAY_MS / 1_000} s`);
-      // The gateway's clock runs on while the task stands still.
+      if (now > servedAt + EXECUTOR_UNAVAILABLE_MS)
+        throw new TaskError('handed_back', `no executor has served the task for ${EXECUTOR_UNAVAILABLE_MS / 1_000} s`);
+      // The gateway's timeout keeps running while the task waits or is suspended.
       if ((reason ?? suspendedSince) !== undefined && now > startedAt + job.timeoutMs / 2)
         throw new TaskError('handed_back', 'the task is waiting or suspended, and half of its time has passed');
-      const ending = (await block.update(fieldsOf(waiting))) ? CANNOT_START : '';
-      const detail = `waiting for ${String(message).slice(0, MAX_REASON_CHARS)}${ending}`;
+      const suffix = (await block.update(fieldsOf(waiting))) ? CANNOT_START : '';
+      const detail = `waiting for ${String(message).slice(0, MAX_REASON_CHARS)}${suffix}`;
       if (reason !== undefined) job.progress({ stage: 'waiting', detail });
       else if (hasWaited) job.progress({ stage: 'running' });
       hasWaited = reason !== undefined;
@@ -68,7 +71,10 @@ export async function awaitStep(
   }
 }
 
-/** The broker repeats an interrupted step beside its own leftovers. A repeated op gets an empty folder instead. */
+/**
+ * Fails the op if its step was interrupted. The broker would repeat the step among the files of the interrupted run,
+ * whereas a repeated op gets an empty folder.
+ */
 function requireUninterrupted(view: unknown): void {
   if (Number(fieldsOf(view)['interruptions']) > 0)
     throw new TaskError('executor_lost', 'the task was interrupted', { retryable: true });

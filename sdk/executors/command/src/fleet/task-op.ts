@@ -1,4 +1,7 @@
-/** The op `task.NAME`, as the sending and the offering host both read it. docs/reference/remote-protocol.md, Offered tasks. */
+/**
+ * Defines the op `task.NAME`, which the sending and the offering host share. See "Offered tasks" in
+ * docs/reference/remote-protocol.md.
+ */
 
 import { z } from 'zod';
 import { extensionOf, plainName } from '../files/out-name.js';
@@ -6,19 +9,25 @@ import { MAX_OUTPUTS } from '../files/output-rule.js';
 import { MAX_PACKS } from './inputs/input-list.js';
 
 export const JOB_TYPE = 'video.compile';
-/** Ends the detail of the stage `waiting` if the job may move. The stage alone can also be that of a task that runs. */
+/**
+ * The suffix of a `waiting` report's detail if the job may move to another host. The stage alone does not show that,
+ * because a running task can report it too.
+ */
 export const CANNOT_START = '; the task cannot start yet';
 
 /** The value of `out` for the whole folder of outputs. A host before 0.8.0 refuses it. */
 export const WHOLE_FOLDER = './';
 
-/** The two names reach a command line, so they have no character that a shell, a pattern or a filter would read. */
+/**
+ * The op's arguments. `file` and `out` reach a command line, so they have no character that is special to a shell, a
+ * pattern or a filter.
+ */
 export const TaskRequest = z.strictObject({
   file: z
     .string()
     .refine((name) => name === inputName(name), 'must be "input" and an extension')
     .optional(),
-  /** In place of `file`: the list of the inputs and so many packs are staged. See inputs/input-list.ts. */
+  /** Replaces `file`, and says that the input list and this many packs are staged. See inputs/input-list.ts. */
   inputs: z.strictObject({ packs: z.int().min(0).max(MAX_PACKS) }).optional(),
   out: z
     .string()
@@ -32,23 +41,23 @@ const SentFile = z.object({ path: z.string(), bytes: z.int().min(0) });
 /** `suffix` follows the name of `out`: `.txt`, or `/pages/1.png`. A folder has no `file`. */
 const Output = z.object({ suffix: z.string(), file: SentFile.optional() });
 
-/** A task that has failed is a reply too, because the error of an op has no room for details. */
+/** The op's result. A failed task gives a reply too, because the error of an op cannot carry details. */
 export const TaskReply = z.object({
-  /** Not 0 if the task has failed. */
+  /** Non-zero if the task has failed. */
   exitCode: z.number(),
   stderrTail: z.string().optional(),
   resultJson: z.string().default('null'),
-  /** The result is that of a `[[task]]`, not of an executor. A host before 0.8.0 does not say. */
+  /** True if the result comes from a `[[task]]` and not from an executor. A host before 0.8.0 omits it. */
   isCommand: z.boolean().optional(),
   error: z
     .object({ type: z.string(), message: z.string(), retryable: z.boolean(), details: z.unknown().optional() })
     .optional(),
   outputs: z.array(Output).max(MAX_OUTPUTS).default([]),
-  /** What the task has written besides. */
+  /** What the task has written besides its outputs. */
   ignored: z.array(z.string()).default([]),
-  /** What the task's sandbox has not kept. `stderr` has the same text. */
+  /** Warnings about what the task's sandbox has not kept. `stderr` has the same text. */
   warnings: z.array(z.string()).default([]),
-  /** Set if the result does not hold all of it. */
+  /** The file with the standard output, if the result does not hold all of it. */
   stdout: SentFile.optional(),
   stderr: z.string().default(''),
 });
@@ -57,7 +66,7 @@ export type TaskRequest = z.infer<typeof TaskRequest>;
 export type SentFile = z.infer<typeof SentFile>;
 export type TaskReply = z.infer<typeof TaskReply>;
 
-/** What the input is called on the runner. */
+/** Returns the name of the input file on the runner. */
 export function inputName(name: string): string {
   return `input${extensionOf(name)}`;
 }

@@ -10,7 +10,7 @@ test.each([
   ['.*', 'two\nlines', false],
   ['\\w+', 'é', false],
   ['\\p{L}+', 'é', true],
-])('%s takes the whole of %j: %s', (source, text, isMatch) => {
+])('%s matches the whole of %j: %s', (source, text, isMatch) => {
   expect(matcherOf(source)(text)).toBe(isMatch);
 });
 

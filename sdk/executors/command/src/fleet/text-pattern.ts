@@ -1,10 +1,10 @@
 /**
- * The `pattern` of an offered text. A stranger chooses the text, so it never meets JavaScript's engine, which backtracks.
- * RE2 needs a time that is at most the length of the text times the size of the pattern.
+ * Matches an offered text against its `pattern`. A remote sender chooses the text, so this avoids JavaScript's regular
+ * expressions, which backtrack. RE2's time is at most the length of the text times the size of the pattern.
  */
 import { RE2JS } from 're2js';
 
-/** Of a pattern whose repetitions are written out. */
+/** The maximum size of a compiled pattern, in which repetitions are expanded. */
 const MAX_PATTERN_STEPS = 1_000;
 
 /** Returns a test of whether a whole text matches. @throws Error that says what is wrong with the pattern */

@@ -2,7 +2,7 @@ import type { Logger } from '@reelhost/daemon';
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import type { Executor } from '@reelhost/sdk';
 
-/** Serves until a stop signal. A second one ends the grace of running jobs. */
+/** Runs an executor until a stop signal. A second signal ends the grace period of running jobs. */
 export async function untilStopped(executor: Executor, log: Logger, facts: object = {}): Promise<void> {
   const endSignals = onStopSignal(() => void executor.stop(executor.state === 'stopping' ? { graceMs: 0 } : {}));
   try {

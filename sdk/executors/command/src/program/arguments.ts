@@ -6,7 +6,7 @@ import { TaskError } from '@reelhost/sdk';
 
 export type Values = Readonly<Record<string, unknown>>;
 
-/** By argument, the ranges of negative numbers that the task's owner has allowed, each as its least and its greatest. */
+/** The ranges of negative numbers that the task's owner has allowed, by argument, each as its minimum and maximum. */
 export type Negatives = Readonly<Record<string, readonly (readonly [number, number])[]>>;
 
 const NEGATIVE_NUMBER = /^-\d{1,40}(?:\.\d{1,40})?(?:e[+-]?\d{1,3})?$/;
@@ -47,7 +47,8 @@ export function fillArguments(
       if (typeof part !== 'string') last = part;
       const text = typeof part === 'string' ? part : textOf(part, values, directory);
       const isAllowed = isAlone && part === last && isAllowedNegative(negatives, last.name, text);
-      // Also checked for text after an empty value. A `--` earlier in the command is no excuse: wrappers consume it.
+      // This also checks literal text after an empty value. An earlier `--` is no protection, because wrappers consume
+      // it.
       if (last !== undefined && argument === '' && text.startsWith('-') && !isAllowed) {
         const fix = `write a file as "./-name", or join the value to its option in the command: --option={${last.name}}`;
         throw invalid(last, `would start an argument with "-", which the program reads as an option; ${fix}`);
@@ -61,7 +62,7 @@ export function fillArguments(
   });
 }
 
-/** Fills the placeholders of paths, which start at `cwd`. @throws TaskError `invalid_args` */
+/** Fills the placeholders of paths, and resolves relative results against `cwd`. @throws TaskError `invalid_args` */
 export function fillPaths(templates: readonly string[], values: Values, directory: string, cwd: string): string[] {
   return forEachPath(templates, values, (template, values) => {
     const parts = parseArgument(template).map((part) =>
@@ -121,7 +122,7 @@ function textOf(placeholder: Placeholder, values: Values, directory: string): st
   if (text.includes('\0')) throw invalid(placeholder, 'contains NUL, which an argument cannot carry');
   if (!isPath || isAbsolute(text)) return text;
   if (text === '') throw invalid(placeholder, 'must be a path, but is empty');
-  // Not normalized: a trailing slash and `link/..` keep their meaning.
+  // Do not normalize the path, so that a trailing slash and `link/..` keep their meaning.
   return `${directory === '/' ? '' : directory}/${text}`;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Takes a program's output in bounded memory, for `reelhost follow` and for the job's log and outcome. It writes the
- * output files itself, which is much faster than through the broker and goes on while the broker is away.
+ * Captures a program's output in bounded memory, for `reelhost follow` and for the job's log and outcome. It writes the
+ * output files itself, which is much faster than through the broker and continues while the broker is disconnected.
  */
 import { isUtf8 } from 'node:buffer';
 import { isCommandTask, type OutputStream, OutputWriter, outputDirOf, stateDirOf } from '@reelhost/daemon/internal';
@@ -8,12 +8,12 @@ import { type JobLog, type JsonObject, redactLine, type TaskContext } from '@ree
 import { alignEnd, alignStart, HeadBuffer, TailBuffer } from '@reelhost/session-ops/core/output-tail';
 import { StderrLog } from './stderr-log.js';
 
-/** Kept of each stream in a failure. Both fit into the 16 KiB of `details` even if JSON escapes every byte. */
+/** How much of each stream a failure keeps. Both fit into the 16 KiB of `details` even if JSON escapes every byte. */
 const FAILURE_TAIL_BYTES = 1_280;
 const LINE_FEED = 10;
 
 export interface CapturedJob extends TaskContext {
-  /** Whether its program must wait, because the disk is full and the reader of the step's output is behind. */
+  /** Whether the job's program must wait, because the disk is full and the reader of the step's output is behind. */
   readonly mustWait?: () => boolean;
 }
 
@@ -24,7 +24,7 @@ export class Capture {
   readonly #stdoutTail = new TailBuffer(FAILURE_TAIL_BYTES);
   readonly #stderrTail = new TailBuffer(FAILURE_TAIL_BYTES);
   readonly #log: StderrLog;
-  /** Only finds the latest line: standard output is never logged. */
+  /** Finds the latest line of merged output. It logs nothing, because standard output is never logged. */
   readonly #merged = new StderrLog(() => undefined);
   readonly #warn: JobLog['warn'];
   readonly #files: OutputWriter | undefined;
@@ -36,7 +36,7 @@ export class Capture {
     this.#warn = job.log.warn;
     const { maxOutputBytes, hostReserveBytes } = job.terms;
     const stateDir = stateDirOf(job.terms);
-    // The step of a task gives its script the result instead.
+    // Only a queued command's output is a step's value. The step of a named task gives its script the result instead.
     const maxValueBytes = isCommandTask(job.task) ? job.stepRules?.max_output_bytes : undefined;
     if (stateDir !== undefined && maxOutputBytes !== undefined)
       this.#files = new OutputWriter(outputDirOf(stateDir), job, { maxOutputBytes, maxValueBytes, hostReserveBytes });
@@ -68,7 +68,7 @@ export class Capture {
     this.#log.feed(chunk);
   }
 
-  /** Both streams from one pipe. They count as standard output. */
+  /** Receives both streams from one pipe. They count as standard output. */
   merged(chunk: Buffer): void {
     this.stdout(chunk);
     this.#merged.feed(chunk);
@@ -78,13 +78,19 @@ export class Capture {
     this.#log.end();
   }
 
-  /** Puts a step's standard output on the disk, unless its outcome holds all of it. A failure may be replayed too. */
+  /**
+   * Flushes a step's standard output to disk, unless its outcome holds all of it. A failed step is flushed too, because
+   * its failure may be replayed.
+   */
   async flush(hasFailed = false): Promise<void> {
     const kept = hasFailed ? this.#stdoutTail : this.#stdout;
     if (kept.truncated || !isUtf8(kept.bytes())) await this.#files?.flushValue();
   }
 
-  /** The fields of a result. `stdoutBytes` lets a dependent job check the files, if it must read them. */
+  /**
+   * Returns the output fields of a result. `stdoutBytes` lets a dependent job verify the output files, if it needs
+   * them.
+   */
   result(): JsonObject {
     const { truncated } = this.#stdout;
     const head = truncated ? alignEnd(this.#stdout.bytes()) : this.#stdout.bytes();
@@ -94,7 +100,7 @@ export class Capture {
     };
   }
 
-  /** The fields of a failure. */
+  /** Returns the output fields of a failure, which hold the end of each stream. */
   tails(): JsonObject {
     const stdoutBytes = this.#stdoutBytes;
     return {

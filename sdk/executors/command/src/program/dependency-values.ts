@@ -1,4 +1,4 @@
-/** Reads what a placeholder names of a dependency. A value is whole, or the job fails: nothing is cut or replaced. */
+/** Reads the value of an `{after.…}` placeholder from a dependency. If the value is not complete, the job fails. */
 import { type AfterPlaceholder, hasCommandOrder, outputDirOf, readOutput, stateDirOf } from '@reelhost/daemon/internal';
 import { type Dependency, type JobOutcome, type TaskContext, TaskError } from '@reelhost/sdk';
 import { parseValues, type Values } from './arguments.js';
@@ -13,7 +13,7 @@ const FOREIGN_PARTS: Readonly<Record<string, string>> = {
   cancelled: 'cancelled that job',
 };
 
-/** The value of an argument or variable. @throws TaskError `invalid_args` */
+/** Returns a dependency's value as the text of an argument or variable. @throws TaskError `invalid_args` */
 export async function dependencyText(from: Dependency, wanted: AfterPlaceholder, job: TaskContext): Promise<string> {
   const chunks: Uint8Array[] = [];
   let size = 0;
@@ -30,7 +30,10 @@ export async function dependencyText(from: Dependency, wanted: AfterPlaceholder,
   }
 }
 
-/** Standard output byte for byte, or any other value and a newline. @throws TaskError `invalid_args` */
+/**
+ * Yields a dependency's standard output byte for byte, or any other value followed by a newline.
+ * @throws TaskError `invalid_args`
+ */
 export async function* dependencyBytes(
   from: Dependency,
   wanted: AfterPlaceholder,
@@ -66,7 +69,7 @@ async function fieldOf(from: Dependency, wanted: AfterPlaceholder): Promise<stri
   return memberOf(result, wanted.path, from, wanted);
 }
 
-/** The words of `reelhost wait`. */
+/** Returns the dependency's state in the words of `reelhost wait`. */
 function stateOf({ state, failed, skipped }: Dependency): string {
   if (state === 'cancelled') return state;
   return failed ? 'failed' : skipped ? 'skipped' : 'done';
@@ -110,7 +113,7 @@ async function* stdoutOf(from: Dependency, wanted: AfterPlaceholder, job: TaskCo
     if (typeof stdout !== 'string') throw invalid(from, wanted, 'is missing: it ran no command; use {after.result}');
     if (isWhole(known ?? null)) return yield Buffer.from(stdout);
   }
-  // The files of a silent run may be those of an earlier attempt.
+  // Do not read the output files of a run that printed nothing, because they may be those of an earlier attempt.
   if (outcome.state !== 'completed' && stdout === '') return;
   const stateDir = stateDirOf(job.terms);
   let [isKept, hasGap, bytes] = [false, false, 0];
@@ -121,9 +124,10 @@ async function* stdoutOf(from: Dependency, wanted: AfterPlaceholder, job: TaskCo
     bytes += piece.bytes.length;
     yield piece.bytes;
   }
-  // A job that was stopped before it printed anything has no files either.
+  // Missing files are an error only if output is known, because a job stopped before it printed anything has none.
   if (!isKept && (outcome.state === 'completed' || Boolean(stdout))) throw invalid(from, wanted, 'is no longer kept');
-  // A power cut, or a removal during this read, cuts the files without a gap. And a gap may be in standard error only.
+  // Prefer the byte count to the gaps. A power cut, or a removal during this read, truncates the files without a gap,
+  // and a gap may affect only standard error.
   const printed = known?.['stdoutBytes'];
   if (typeof printed === 'number' ? bytes !== printed : hasGap)
     throw invalid(from, wanted, 'was not kept in full; pass so much data in a file');

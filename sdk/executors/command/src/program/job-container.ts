@@ -13,7 +13,9 @@ import type { TaskContext } from '@reelhost/sdk';
 import type { ChildOutcome } from '@reelhost/session-ops/process/child';
 import type { Launch } from './launch.js';
 
-/** A program without `--stop-timeout` has this long to save. At a cancel, that is the client's 5 s and Docker's 10 s. */
+/**
+ * The time to save for a container without `--stop-timeout`. At a cancel, it is the client's 5 s plus Docker's 10 s.
+ */
 const SAVE_SEC = 15;
 
 /**
@@ -30,14 +32,14 @@ export async function withContainer<Outcome extends ChildOutcome>(
   const id = job.stepRules?.stable_id ?? job.jobId;
   const container = containerRunOf(launch, { stateDir: stateDirOf(job.terms), kind: 'job', id });
   if (container === undefined) return run(launch.argv);
-  // For the requests that may come before the client's 5 s have passed.
+  // Stop requests that may come before the client's 5 s have passed use the full time to save.
   const early = { ...container, defaultStopSec: SAVE_SEC };
   // A task that stops has a time limit, so it waits for no container, even if the job was cancelled before.
   const detach = new AbortController();
   const onAbort = (): void => {
     if (job.signal.aborted && (taskStopping?.aborted || job.reason === 'stopping')) detach.abort();
   };
-  // That limit may end this process before the client, so the request cannot wait for the client's exit.
+  // Start the container's stop timeout at once, because the task's time limit may end this process before the client.
   detach.signal.addEventListener('abort', () => startStopTimeout(early));
   onAbort();
   for (const signal of [job.signal, taskStopping]) signal?.addEventListener('abort', onAbort);
@@ -71,7 +73,7 @@ async function stopEarlier(
       progress({ stage: 'container', detail: 'waiting for the previous attempt to stop', held: true });
   };
   const warning = await stopContainer(container, { detach, onWait });
-  // Without a wait no container is known, and the command itself will report a missing client or engine.
+  // If there was no wait, no container was found. The command itself will report a missing client or container engine.
   if (!hasWaited || job.signal.aborted) return;
   progress({ stage: 'container' });
   if (warning !== undefined) job.log.warn(`the previous attempt has ended, but ${warning}`);

@@ -1,11 +1,16 @@
-/** `max_memory_gib` and `max_processes`: the limits of a job's whole process tree. */
+/**
+ * Derives the limits of a job's whole process tree from `max_memory_gib` and `max_processes`, and builds their errors.
+ */
 import { describeExcess } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import { type ProgramLimits, type ResourceBreach, resourceBounds } from '@reelhost/session-ops/process/resource-watch';
 
 const GIB = 1024 ** 3;
 
-/** Undefined if the task has no limit. In a sandbox, the defaults are half of the memory and ffmpeg's process limit. */
+/**
+ * Returns undefined if the task has no limit. In a sandbox, the defaults are half the memory and ffmpeg's process
+ * limit.
+ */
 export function limitsOf(
   memoryGib: number | undefined,
   processes: number | undefined,

@@ -1,4 +1,7 @@
-/** Reads what the owner has ordered for a job. Only the job's id counts: anybody may have sent the rest. */
+/**
+ * Reads the order that the owner has stored for a job. It trusts only the job's id, because anybody may have sent the
+ * rest.
+ */
 import {
   hasCommandOrder,
   isCommandTask,
@@ -14,11 +17,11 @@ import { type TaskContext, TaskError } from '@reelhost/sdk';
 export interface JobOrder extends OrderedEnvironment {
   /** Set for a job of `submit -- COMMAND`. */
   readonly command: OrderedCommand | undefined;
-  /** The path of its standard input. */
+  /** The path of the job's standard input. */
   readonly stdin: string | undefined;
 }
 
-/** Undefined for a job that has none. @throws TaskError `no_order` if the job needs one that is not there */
+/** Returns the job's order, or undefined if it needs none. @throws TaskError `no_order` if a needed order is missing */
 export function orderOf({ task, jobId, terms }: TaskContext): JobOrder | undefined {
   if (!isCommandTask(task) && !hasCommandOrder(jobId)) return undefined;
   const stateDir = stateDirOf(terms);
@@ -31,7 +34,7 @@ export function orderOf({ task, jobId, terms }: TaskContext): JobOrder | undefin
   return { ...environment, command, stdin: environment.hasStdin ? orderFile(stateDir, jobId, 'stdin') : undefined };
 }
 
-/** `base` with the values that the job has brought along, but without its templates. */
+/** Returns the order's variables, without its templates. They extend `base`, except for a queued command. */
 export function orderedVariables(base: Readonly<Record<string, string>>, order: JobOrder): Record<string, string> {
   const all = Object.entries({ ...(order.command === undefined && base), ...order.inherited, ...order.named });
   return Object.fromEntries(all.filter((entry): entry is [string, string] => entry[1] !== null));

@@ -1,4 +1,4 @@
-/** The values of `{uses.…}` and `{after.…}`, and the variables that carry them. */
+/** Resolves the placeholders `{uses.…}` and `{after.…}`, and builds the environment variables that carry them. */
 import { jobPlaceholdersOf } from '@reelhost/daemon/command-task';
 import {
   type AfterPlaceholder,
@@ -16,7 +16,7 @@ type Variables = Readonly<Record<string, string>>;
 
 const UNIT_VARIABLE = 'REELHOST_USES_';
 
-/** By the name of the placeholder. @throws TaskError `invalid_args` */
+/** Returns the values of the job's placeholders in `templates`, by name. @throws TaskError `invalid_args` */
 export async function jobValues(templates: readonly string[], job: TaskContext): Promise<Values> {
   const names = jobPlaceholdersOf(templates);
   if (names.length === 0) return {};
@@ -34,7 +34,10 @@ export async function jobValues(templates: readonly string[], job: TaskContext):
   return values;
 }
 
-/** A task's `stdin`: that of the numbered dependency, or of all in their order. @throws TaskError `invalid_args` */
+/**
+ * Yields a task's `stdin` from the numbered dependency, or else from all dependencies in order.
+ * @throws TaskError `invalid_args`
+ */
 export async function* dependencyInput(wanted: AfterPlaceholder, job: TaskContext): AsyncGenerator<Uint8Array> {
   const after = dependenciesFor(demandsOf([], wanted), job);
   const { number } = wanted;
@@ -60,9 +63,8 @@ function unitsOf(resource: string, { units = {} }: TaskContext): string {
 }
 
 /**
- * Adds the filled templates, and `REELHOST_USES_GPU` for the units of `gpu`. Such a variable of `env` is dropped: it
- * describes the job that started this host or submitted this one.
- *
+ * Extends `env` with the filled templates, and with variables such as `REELHOST_USES_GPU` for the units of `gpu`. Such
+ * a variable in `env` is dropped, because it describes the job that started this host or submitted this one. |
  * @param directory the base of `{name:path}`
  * @throws TaskError `invalid_args`
  */

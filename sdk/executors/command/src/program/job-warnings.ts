@@ -1,7 +1,9 @@
 import { outputDirOf, stateDirOf, writeJobWarnings } from '@reelhost/daemon/internal';
 import { redactLine, type TaskContext } from '@reelhost/sdk';
 
-/** Leaves the warnings of a job that succeeds where `wait` and `watch` find them. They must be in its output already. */
+/**
+ * Stores a successful job's warnings for `wait` and `watch`. The caller must have written them to its output already.
+ */
 export function keepWarnings({ jobId, terms }: TaskContext, warnings: readonly string[]): void {
   const stateDir = stateDirOf(terms);
   if (stateDir !== undefined)

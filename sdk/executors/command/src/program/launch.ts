@@ -23,19 +23,22 @@ export interface CommandTemplate {
   readonly defaults: Values;
   /** The only values that may start an argument with `-`. */
   readonly negatives?: Negatives | undefined;
-  /** Default: the submitter's directory. */
+  /** The working directory. It defaults to the submitter's directory. */
   readonly workingDir: string | undefined;
-  /** For jobs without either. A process that serves several tasks changes its own directory. */
+  /**
+   * The directory if neither the task nor the job names one. A process with several tasks changes its own, so it is
+   * saved.
+   */
   readonly startDir: string;
   /** The key `inputs`: the arguments whose values are paths that the program reads. */
   readonly inputs: readonly string[];
-  /** Templates of the files to flush. Undefined: whole file systems. */
+  /** Templates of the files to flush. If undefined, whole file systems are flushed. */
   readonly outputs: readonly string[] | undefined;
   /** Templates of variables, by name. */
   readonly variables: Readonly<Record<string, string>>;
   readonly stdin: AfterPlaceholder | undefined;
   readonly sandbox: TaskSandbox | undefined;
-  /** Whether an output from the sandbox may replace a file. Undefined: with a warning. */
+  /** Whether an output from the sandbox may replace a file. If undefined, it may, but the job warns. */
   readonly replace?: boolean | undefined;
 }
 
@@ -45,17 +48,19 @@ export interface Launch {
   readonly cwd: string;
   readonly env: Readonly<Record<string, string>>;
   readonly umask: number | undefined;
-  /** The `oom_score_adj` of a queued command, or null for that of this process. Default: by the task's priority. */
+  /**
+   * The `oom_score_adj` of a queued command, or null for that of this process. By default the task's priority decides.
+   */
   readonly oomScore?: number | null;
-  /** The path of the standard input, or its bytes. Default: empty. */
+  /** The path of the standard input, or its bytes. If undefined, the input is empty. */
   readonly stdin: string | AsyncIterable<Uint8Array> | undefined;
   /** Standard error goes to the pipe of standard output. */
   readonly mergeOutput?: boolean | undefined;
-  /** The arguments and the values in them. Any may be a path. */
+  /** The arguments and the placeholder values in them, any of which may be a path. */
   readonly words: readonly string[];
-  /** Absolute paths. Undefined if none are declared. */
+  /** The absolute paths of the declared outputs, or undefined if none are declared. */
   readonly outputs: readonly string[] | undefined;
-  /** Empty without a sandbox. */
+  /** The files that the sandbox shows. Empty without a sandbox. */
   readonly files: JobFiles;
 }
 
@@ -66,14 +71,14 @@ const OWN_UMASK = process.umask();
 /** @throws TaskError `invalid_args`, `no_order` */
 export async function launchOf(task: CommandTemplate, env: Launch['env'], job: TaskContext): Promise<Launch> {
   const order = orderOf(job);
-  // `submit` refuses this too, but a reload may have changed the task since.
+  // `submit` rejects two standard inputs too, but a reload may have changed the task since.
   if (order?.stdin !== undefined && task.stdin !== undefined)
     throw new TaskError('invalid_args', TWO_INPUTS, { final: true });
   const start = order?.command === undefined ? await filledTemplate(task, job) : asOrdered(order.command);
   const { cwd } = start;
   const given = order === undefined ? env : orderedVariables(env, order);
   const variables = await jobEnvironment(given, variableTemplates(task, order), job, job.cwd ?? cwd);
-  // A shell's PWD keeps the links by which the user came there.
+  // Keep the submitter's PWD if it names the same directory, because it preserves the links in the user's path.
   const logical = (order?.command && variables['PWD']) ?? cwd;
   const isSame =
     logical !== cwd &&
@@ -87,7 +92,7 @@ export async function launchOf(task: CommandTemplate, env: Launch['env'], job: T
   };
 }
 
-/** What the job brings along wins over the task's `env`. */
+/** Returns the templates of the job's variables. The order's variables override the task's `env`. */
 function variableTemplates({ variables }: CommandTemplate, order: JobOrder | undefined): Launch['env'] {
   if (order === undefined) return variables;
   const brought = { ...order.inherited, ...order.named };
@@ -112,7 +117,7 @@ async function filledTemplate(task: CommandTemplate, job: TaskContext): Promise<
   return { program, argv, cwd, umask, words, outputs, files };
 }
 
-/** Nothing is filled in. */
+/** Returns a queued command as it was submitted, without filling any placeholder. */
 function asOrdered({ argv: [program = '', ...argv], ...command }: OrderedCommand): Program {
   const { cwd, umask, oomScore, outputs, mergeOutput } = command;
   return { program, argv, cwd, umask, oomScore: oomScore ?? null, words: argv, outputs, mergeOutput, files: NO_FILES };

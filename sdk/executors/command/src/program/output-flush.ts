@@ -7,16 +7,16 @@ import type { ScriptPool } from '@reelhost/session-ops/internal';
 /** A run that has ended with exit code 0. */
 export interface FinishedRun {
   readonly cwd: string;
-  /** Its arguments and the values in them. Any may be a path. */
+  /** The arguments and the placeholder values in them, any of which may be a path. */
   readonly words: readonly string[];
-  /** Absolute paths. Undefined if the task declares none. */
+  /** The absolute paths of the declared outputs, or undefined if the task declares none. */
   readonly outputs: readonly string[] | undefined;
   readonly isChanged: IsChanged;
 }
 
-/** A flush of a whole file system also waits for the data of other programs. */
+/** After this time the job reports its flush. Flushing a whole file system also waits for other programs' data. */
 const SHOWN_AFTER_MS = 1_000;
-/** The work is done, so a flush may still finish after a stop or timeout. The SDK gives a stopping handler 3 s. */
+/** How long a flush may go on after a stop or timeout, since the work is done. The SDK gives a stopping handler 3 s. */
 const ABORT_GRACE_MS = 2_000;
 
 /**
@@ -39,7 +39,7 @@ for path in "$1" "$real"; do
 done
 exec sync -d "$@"`;
 const OUTPUT_PROBLEMS: Readonly<Record<number, string>> = { 10: 'ENOENT', 11: 'EACCES' };
-/** It is no regular file, or a folder above it cannot be opened. */
+/** The script's exit code if the output is not a regular file, or a folder above it cannot be opened. */
 const NEEDS_FILE_SYSTEM = 12;
 /** A shell reports the signal N as this exit code plus N. */
 const SIGNALLED = 128;
@@ -68,7 +68,7 @@ export async function flushRun(finished: FinishedRun, job: TaskContext, scripts:
   }
 }
 
-/** The op of an offered task flushes the files in its session one by one, so no file system has to be flushed for them. */
+/** Omits an offered task's outputs inside its session, because its op flushes those files one by one. */
 function outputsToFlush({ outputs }: FinishedRun, { stepRules, terms }: TaskContext): FinishedRun['outputs'] {
   if (stepRules?.session_flushed !== true) return outputs;
   return (outputs ?? []).filter((path) => !path.startsWith(`${terms.sessionsDir}/`));
@@ -93,7 +93,7 @@ async function flush(
       warn(`the output ${path} cannot be flushed (${problem}), so its whole file system is flushed instead`);
       others.push(path, ...words);
     } else if (exitCode === null || exitCode > SIGNALLED) {
-      // A shutdown has ended the flush, but not the job.
+      // A shutdown has killed the script but not the job, so flush the file system instead.
       others.push(path);
     } else if (exitCode === NEEDS_FILE_SYSTEM || stderr.split('\n').every((line) => NOT_FLUSHABLE.test(line)))
       others.push(path);
@@ -103,7 +103,8 @@ async function flush(
 }
 
 /**
- * `sync -d` leaves out a file's mode and times, and on macOS the drive's cache. Call it only once the mount has answered.
+ * Flushes what `sync -d` omits: a file's mode and times, and on macOS the drive's cache. Call it only once the mount
+ * has responded.
  * @returns false if the file system cannot flush a single file
  */
 async function flushAttributes(path: string): Promise<boolean> {

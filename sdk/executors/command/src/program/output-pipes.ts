@@ -1,7 +1,7 @@
 /**
- * Real pipes for a program's output. Node gives children sockets, on which Linux cannot open `/dev/stdout` and
+ * Provides real pipes for a program's output. Node gives children sockets, on which Linux cannot open `/dev/stdout` and
  * `/dev/stderr`, as many scripts and tools do. Node has no `pipe(2)`, so these are FIFOs that are unlinked at once.
- * Making one takes a process, so later jobs open it again through /proc. macOS opens those names on a socket too.
+ * Creating a FIFO takes a process, so later jobs reopen it through /proc. macOS can open those names on a socket too.
  */
 import { execFile } from 'node:child_process';
 import { closeSync, constants, openSync } from 'node:fs';
@@ -13,7 +13,7 @@ import { promisify } from 'node:util';
 import { systemPath } from '@reelhost/daemon/internal';
 import { socketPair } from './socket-pair.js';
 
-/** A process that escaped the tree may keep a pipe open. */
+/** How long to wait for a pipe to close, because a process that escaped the tree may keep it open. */
 const DRAIN_MS = 1_500;
 const WAIT_POLL_MS = 10;
 /** Linux's flag for a descriptor that only names a file. It is neither a reader nor a writer of the FIFO. */
@@ -22,7 +22,7 @@ const O_PATH = 0o10000000;
 export interface OutputPipe {
   /** The write end, for the program. */
   readonly descriptor: number | Socket;
-  /** Call it when the program has ended. Resolves when its output is read: with false if a process still has it open. */
+  /** Call it after the program has ended. Resolves to true once all output is read, or false if the pipe stays open. */
   close(): Promise<boolean>;
 }
 
@@ -34,7 +34,10 @@ export class PipePool {
   /** FIFOs that no process has open. */
   readonly #free: number[] = [];
 
-  /** One pipe for each reader. A single reader is for both streams. None where Node's two sockets have to do. */
+  /**
+   * Opens one pipe for each reader. A single reader receives both streams. An empty result means that the caller must
+   * use Node's own two sockets.
+   */
   async open(readers: readonly Reader[], warn: (problem: string) => void, mustWait?: MustWait): Promise<OutputPipe[]> {
     const fifos = process.platform === 'linux' ? await this.#openFifos(readers, warn, mustWait) : [];
     const [reader] = readers;
@@ -72,7 +75,7 @@ export class PipePool {
       close: async (): Promise<boolean> => {
         closeSync(descriptor);
         const isRead = await drain();
-        // A writer that is left must never reach the output of another job.
+        // Reuse the FIFO only if it has no writer left, because that writer would reach another job's output.
         if (isRead) this.#free.push(fifo);
         else closeSync(fifo);
         return isRead;
@@ -93,7 +96,9 @@ async function sharedSocket(reader: Reader, mustWait: MustWait): Promise<OutputP
   };
 }
 
-/** Returns a function that waits for the end of the stream, for DRAIN_MS at most, and tells whether it came. */
+/**
+ * Feeds the stream to `reader`. The returned function waits up to DRAIN_MS for its end, and returns whether it came.
+ */
 function readInto(stream: Socket, reader: Reader, mustWait: MustWait): () => Promise<boolean> {
   let hasEnded = false;
   const pace = (): void => {
@@ -106,7 +111,7 @@ function readInto(stream: Socket, reader: Reader, mustWait: MustWait): () => Pro
   return async () => {
     hasEnded = true;
     stream.resume();
-    // After a stall timers fire before reads, so allow one more read.
+    // After a stall, timers fire before pending reads, so allow one more read.
     const deadline = setTimeout(() => setImmediate(() => stream.destroy()), DRAIN_MS);
     await closed;
     clearTimeout(deadline);
@@ -119,7 +124,7 @@ async function makeFifos(count: number): Promise<number[]> {
   try {
     const names = Array.from({ length: count }, (_, at) => String(at));
     const env = { PATH: systemPath() };
-    // Not by execa: its modules would make every later fork of this process slower.
+    // Avoid execa, because its modules would make every later fork of this process slower.
     await promisify(execFile)('mkfifo', ['-m', '600', ...names], { cwd: folder, env });
     return names.map((name) => openSync(join(folder, name), O_PATH));
   } finally {
@@ -127,7 +132,7 @@ async function makeFifos(count: number): Promise<number[]> {
   }
 }
 
-/** Gives the FIFO up if that fails: a program may have changed its mode. */
+/** Opens both ends of a FIFO. On failure it closes the FIFO for good, because a program may have changed its mode. */
 function openEnds(fifo: number): [read: number, write: number] {
   const opened = [fifo];
   try {

@@ -30,35 +30,35 @@ export interface CommandHost {
   isShuttingDown(): boolean;
 }
 
-/** `warnings` say what was cut off. They are in the job's log already. */
+/** A program's outcome. `warnings` say which processes or output were cut off, and are already in the job's log. */
 export type ProgramOutcome = ChildOutcome & { readonly warnings: string[] };
 
 export type Ended = Extract<ChildOutcome, { kind: 'ended' }>;
 
 /** What limits and a sandbox add to a run. */
 export interface Enclosure {
-  /** The fields of the request that start this command inside. */
+  /** Returns the request fields that start this command inside the sandbox. */
   wrap?(command: readonly string[]): Partial<ChildRequest>;
-  /** Takes the wrapper out of an outcome. */
+  /** Converts the wrapper's outcome into that of the program. */
   unwrap?(outcome: Ended): Ended;
   /** @returns a function that ends the watch */
   watch?(tree: ProcessTree, stop: () => void): () => void;
 }
 
 const KILL_AFTER_MS = 5_000;
-/** The SDK gives a handler 3 s once the executor's grace period is over. */
+/** The delay before SIGKILL when the task stops. The SDK gives a handler only 3 s after the executor's grace period. */
 const KILL_AFTER_STOPPING_MS = 2_000;
 /** How long the processes that a program leaves behind may go on, such as the `xz` of `> >(xz > out.xz)`. */
 const LEFTOVER_GRACE_MS = 5_000;
 const MAX_NAMES_SHOWN = 10;
 
-/** Undefined for the normal priority. */
+/** Returns the job's CPU priority, or undefined for the normal one. */
 export function priorityOf(host: CommandHost, job: TaskContext): Priority | undefined {
   const wanted = job.stepRules?.cpu_priority ?? host.priority;
   return wanted === 'normal' ? undefined : wanted;
 }
 
-/** With `mergeOutput`, `onStderr` gets both streams. */
+/** Runs the program to its end. With `mergeOutput`, `onStderr` receives both streams. */
 export async function runProgram(
   host: CommandHost,
   job: CapturedJob,
@@ -69,7 +69,7 @@ export async function runProgram(
 ): Promise<ProgramOutcome> {
   const run = (argv: Launch['argv'], containerDetach?: AbortSignal): Promise<ProgramOutcome> =>
     runProcess(host, job, progress, { ...launch, argv }, readers, enclosure, containerDetach);
-  // Stopping a container runs the job's program again, which must never happen outside its sandbox.
+  // Manage no container for a sandboxed job, because stopping one runs the job's program again, outside the sandbox.
   return enclosure.wrap === undefined ? withContainer(launch, job, progress, host.stopping, run) : run(launch.argv);
 }
 
@@ -100,7 +100,7 @@ async function runProcess(
   let leftoversSince: number | undefined;
   let signalled: number | undefined;
   const stdin = launch.stdin === undefined ? undefined : await openStdin(launch.stdin);
-  // Only one pipe keeps the order in which the program wrote to its two streams.
+  // Merged output uses a single pipe, because only that keeps the order of the program's writes to its two streams.
   const pipeReaders = launch.mergeOutput === true ? [onStderr] : [readers.onStdout, onStderr];
   const [stdout, stderr] = await host.pipes.open(pipeReaders, job.log.warn, job.mustWait);
   const request: ChildRequest = {
@@ -203,7 +203,7 @@ function warningsOf(name: string, outcome: Ended, isRead: boolean): string[] {
   return warnings;
 }
 
-/** For example `xz, sleep (3 times)`. */
+/** Formats process names, for example as `xz, sleep (3 times)`. */
 function listed(names: readonly string[]): string {
   const counts = new Map<string, number>();
   for (const name of names) counts.set(name, (counts.get(name) ?? 0) + 1);

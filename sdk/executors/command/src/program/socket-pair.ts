@@ -1,4 +1,4 @@
-/** Two connected sockets. Node has no `socketpair(2)`, so they meet at a name in a private folder. */
+/** Creates two connected sockets. Node has no `socketpair(2)`, so they connect through a path in a private folder. */
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { connect, createServer, type Socket } from 'node:net';

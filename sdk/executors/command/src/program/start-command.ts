@@ -1,6 +1,6 @@
 /**
- * The command line that starts a job's program. Node blocks until a child has entered its directory and loaded its
- * program, which on a hung mount would stop all tasks. So `env` does both, where it has `-C`.
+ * Builds the command line that starts a job's program. Node blocks until a child has entered its directory and loaded
+ * its program, which on a hung mount would stop all tasks. So `env` does both, where it has `-C`.
  */
 import { NICE, niced, runScript } from '@reelhost/daemon/internal';
 import type { Priority } from '@reelhost/session-ops/process/kernel-limits';
@@ -13,17 +13,22 @@ export interface StartCommand {
   readonly isNiced: boolean;
 }
 
-/** In place of an error code: the working directory cannot be entered. */
+/** A pseudo error code, which says that the working directory cannot be entered. */
 export const NO_DIRECTORY = 'NO_DIRECTORY';
 const ENV = '/usr/bin/env';
 /** How `env` and `nice` exit when they cannot start the program. */
 const FAILURES: Readonly<Record<number, string>> = { 125: NO_DIRECTORY, 126: 'EACCES', 127: 'ENOENT' };
-/** Older GNU coreutils call themselves by their path; later ones and all others by their name. */
+/**
+ * Matches the start of an error of `env` or `nice`. Older GNU coreutils print their path, and all others their name.
+ */
 const WRAPPER_PREFIX = /^(?:\/\S*\/)?(?:env|nice): /;
 
 let canEnvEnter: boolean | undefined;
 
-/** Undefined if the working directory is known to be inaccessible. @throws the reason of `signal` */
+/**
+ * Returns the command, or undefined if the working directory is known to be inaccessible.
+ * @throws the reason of `signal`
+ */
 export async function startCommand(
   launch: Launch,
   priority: Priority | undefined,
@@ -31,8 +36,8 @@ export async function startCommand(
 ): Promise<StartCommand | undefined> {
   const entering = await enteringCommand(launch, signal);
   if (entering === undefined) return undefined;
-  // Only where this process has a higher priority, for the sake of another task. `nice` goes first: that of uutils
-  // does not name a program that fails to start, and leaves SIGPIPE ignored.
+  // `nice` is added only if this process has a higher priority than the job, for the sake of another task. It runs
+  // before `env`, because the `nice` of uutils does not name a program that fails to start, and leaves SIGPIPE ignored.
   const [program, argv] =
     priority === undefined ? [entering.program, entering.argv] : niced(entering.program, entering.argv, priority);
   return { program, argv, cwd: entering.cwd, isNiced: argv !== entering.argv };
@@ -47,24 +52,24 @@ async function enteringCommand(
     const { exitCode } = await runScript('cd "$1" && { command -v "$2" || :; }', [cwd, program], signal);
     return exitCode === 0 ? { program, argv, cwd } : undefined;
   }
-  // `env` would take such a name for a variable or an option.
+  // Start such a program through `nice`, because `env` would take its name for a variable or an option.
   const shield = /=|^-$/.test(program) ? [NICE, '-n', '0', '--'] : [];
   return { program: ENV, argv: ['-C', cwd, '--', ...shield, program, ...argv], cwd: '/' };
 }
 
-/** The error code, if a run has ended before its program started. `stderr` is the beginning of that stream. */
+/** Returns the error code if the run ended before its program started. `stderr` is the beginning of that stream. */
 export function startFailure({ program, cwd }: Launch, exitCode: number, stderr: string): string | undefined {
   const code = FAILURES[exitCode];
-  // The program may call `env` itself, as in a `#!` line. That message has another name.
+  // Check which name the message has, because the program may call `env` itself, as in a `#!` line.
   const name = code === NO_DIRECTORY ? cwd : program;
   const isOurs = WRAPPER_PREFIX.test(stderr);
-  // Depending on the locale, the message escapes other characters.
+  // Compare only the plain start of the name, because the message may escape other characters, depending on the locale.
   const plainStart = /^[\w./ =+-]*/.exec(name)?.[0] ?? '';
   const [line = ''] = stderr.split('\n');
   return isOurs && program !== ENV && hasWholeName(line, plainStart) ? code : undefined;
 }
 
-/** Whether the name stands in the line, and not as a part of a longer one. */
+/** Whether the line contains the name, other than as part of a longer one. */
 function hasWholeName(line: string, name: string): boolean {
   const isInName = (at: number): boolean => /[\w./-]/.test(line[at] ?? '');
   for (let at = 1; at <= line.length; at++)

@@ -2,12 +2,12 @@
 import { StringDecoder } from 'node:string_decoder';
 import { stripVTControlCharacters } from 'node:util';
 
-/** Lines that are logged as they come. A noisy program must not rotate other jobs out of the host's log. */
+/** How many lines are logged as they arrive. A noisy program must not rotate other jobs out of the host's log. */
 export const HEAD_LINES = 500;
-/** Of the further lines, the last ones are logged when the program ends. */
+/** How many of the last lines after the head are logged when the program ends. */
 export const TAIL_LINES = 100;
 export const MAX_LINE_CHARACTERS = 1_000;
-/** After so many lines that a program has written and wiped again, it counts as noisy too. */
+/** A program also counts as noisy once it has written and erased this many lines. */
 const MAX_WIPED_LINES = 5_000;
 const LINE_FEED = 10;
 const CARRIAGE_RETURN = 13;
@@ -33,7 +33,7 @@ export class StderrLog {
     return printable(this.#latest).trim();
   }
 
-  /** The steps do not grow with the number of blank lines or carriage returns: all tasks share this thread. */
+  /** Processes a chunk. Blank lines and carriage returns are skipped in bulk, because all tasks share this thread. */
   feed(chunk: Buffer): void {
     const text = this.#decoder.write(this.#skipMiddle(chunk));
     let at = 0;
@@ -53,7 +53,7 @@ export class StderrLog {
     for (const line of this.#tail) this.#log(printable(line));
   }
 
-  /** Only counts the lines that can be in neither head nor tail. Decoding them would slow a noisy program down. */
+  /** Drops and counts the lines that can be in neither head nor tail. Decoding them would slow a noisy program down. */
   #skipMiddle(chunk: Buffer): Buffer {
     if (this.#lines < HEAD_LINES && this.#wiped < MAX_WIPED_LINES) return chunk;
     let start = chunk.length;
@@ -66,7 +66,10 @@ export class StderrLog {
     return chunk.subarray(start + 1);
   }
 
-  /** `text` has no line feed. Its blank end comes apart, so that it does not hide the latest status. */
+  /**
+   * Adds text without a line feed. Trailing white space is written separately, so that it cannot hide the latest
+   * status.
+   */
   #add(text: string): void {
     const visible = text.trimEnd();
     this.#write(visible);

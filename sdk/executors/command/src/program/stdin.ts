@@ -1,11 +1,13 @@
-/** A program's standard input is a regular file: it may leave it unread, seek in it, or open `/dev/stdin`. */
+/**
+ * Opens a program's standard input as a regular file, so the program may ignore it, seek in it, or open `/dev/stdin`.
+ */
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { TaskError } from '@reelhost/sdk';
 
-/** The caller closes the file. @throws TaskError `command_failed`, or that of the source */
+/** Opens the input. The caller closes the file. @throws TaskError `command_failed`, or the source's own TaskError */
 export async function openStdin(source: string | AsyncIterable<Uint8Array>): Promise<FileHandle> {
   try {
     return await (typeof source === 'string' ? open(source, 'r') : spool(source));
@@ -16,7 +18,7 @@ export async function openStdin(source: string | AsyncIterable<Uint8Array>): Pro
   }
 }
 
-/** The program starts only when its input is whole. The file has no name, so no crash leaves it behind. */
+/** Writes the whole input to a file before the program starts. The file is unlinked, so no crash leaves it behind. */
 async function spool(chunks: AsyncIterable<Uint8Array>): Promise<FileHandle> {
   const path = join(tmpdir(), `reelhost-stdin-${randomUUID()}`);
   const writer = await open(path, 'wx', 0o600);

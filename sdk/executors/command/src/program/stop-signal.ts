@@ -1,6 +1,7 @@
 /**
- * A task's `stop_signal`. When the task begins to stop, each job's program gets that signal once, so that it can save its
- * work. The job's other processes get none, because the program may need them for that, as a trainer does its data loaders.
+ * Sends a task's `stop_signal`. When the task begins to stop, each job's program gets that signal once, so that it can
+ * save its work. The job's other processes get none, because the program may need them for that, as a trainer needs its
+ * data loaders.
  */
 import { hasProcessEnded, processMark } from '@reelhost/daemon/platform';
 import { kill } from '@reelhost/session-ops/process/marker';
@@ -26,7 +27,7 @@ export class StopSignal {
   register(pid: number, tree: ProcessTree, onSent: (signal: NodeJS.Signals) => void): () => void {
     const mark = processMark(pid);
     const send = (): void => {
-      // A cancel or a timeout has sent its own signal. A program that has exited keeps its result.
+      // Skip a program that a cancel or timeout has signalled already, and one that has exited, which keeps its result.
       if (tree.isTerminating === true || hasProcessEnded(pid, mark)) return;
       if (kill(pid, this.#signal)) onSent(this.#signal);
     };

@@ -1,4 +1,4 @@
-/** Finds what a program has written into the sandbox's memory, where it ends with the job. */
+/** Finds files that a program has written into the sandbox's in-memory folders, which are lost when the job ends. */
 import type { Dirent } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { dirname, relative } from 'node:path';
@@ -12,7 +12,7 @@ export class DroppedFiles {
   /** The folders in memory where a program is likely to put a result, with the prefix that names them in a warning. */
   readonly #likely = new Map<string, string>();
 
-  /** The layout is complete, and the paths are real. */
+  /** `layout` must be complete, and all paths must be real paths. */
   constructor(
     private readonly layout: Layout,
     { file, overlays }: ShownInputs,
@@ -28,13 +28,13 @@ export class DroppedFiles {
     }
   }
 
-  /** They must be opened before the program starts. */
+  /** The folders that must be opened before the program starts, so that they can be listed afterwards. */
   get folders(): string[] {
     const { home } = this;
     return [...this.#likely.keys(), ...(home !== undefined && this.#isInMemory(home) ? [home] : [])];
   }
 
-  /** What lies in the working directory and among the inputs. */
+  /** Lists what the program has written into its working directory and among its inputs. */
   async likelyResults(start: SandboxStart): Promise<string[]> {
     const results: string[] = [];
     for (const [folder, prefix] of this.#likely) {
@@ -47,7 +47,7 @@ export class DroppedFiles {
     return results;
   }
 
-  /** The other files in the home, outside its dot folders. Of a new folder it has only the top. */
+  /** Lists the other files written into the home, outside its dot folders. Of a new folder it lists only the top. */
   async elsewhereInHome(start: SandboxStart): Promise<string[]> {
     const { home, layout } = this;
     if (home === undefined || !this.#isInMemory(home)) return [];
@@ -67,7 +67,7 @@ export class DroppedFiles {
     return found.sort();
   }
 
-  /** Programs keep their caches and settings in the home. */
+  /** Filters out hidden names if `folder` is the home, because programs keep their caches and settings there. */
   withoutSettings(folder: string, names: readonly string[]): string[] {
     return names.filter((name) => folder !== this.home || !name.startsWith('.'));
   }
@@ -77,7 +77,10 @@ export class DroppedFiles {
   }
 }
 
-/** Programs make empty folders such as `~/Downloads`, with which nothing is lost. It follows no link. */
+/**
+ * Whether an entry is or contains a file, without following links. Losing an empty folder such as `~/Downloads` is
+ * harmless.
+ */
 async function holdsFile(folder: string, entry: Dirent): Promise<boolean> {
   if (!entry.isDirectory()) return true;
   const path = `${folder}/${entry.name}`;

@@ -1,7 +1,8 @@
 /**
- * Deals with a granted folder that the stand-in for outputs covers. The program gets private copies of its entries, and
- * read-only mounts of those that cannot be copied. Names that it may make again stay hidden, because programs such as
- * ffmpeg and mkdir refuse to overwrite them. A program can succeed without a hidden file, so the job warns of them.
+ * Restores the entries of a granted folder that the staging folder (the stand-in) covers in the sandbox. The program
+ * gets private copies of them, and read-only mounts of those that cannot be copied. Names that it may write again stay
+ * hidden, because programs such as ffmpeg and mkdir refuse to overwrite them. A program can succeed without a hidden
+ * file, so the job warns of such files.
  */
 import { createReadStream, type Dirent } from 'node:fs';
 import { readdir, readlink } from 'node:fs/promises';
@@ -14,11 +15,12 @@ import { shortList } from '../files/output-rule.js';
 import { type JobView, openExactly, pathOf, type StandIn } from './job-view.js';
 import { isCovered, PrivateCopies } from './private-copies.js';
 
-/** Each takes a descriptor and a mount. */
+/** Each mounted entry takes a descriptor and a mount. */
 const MAX_MOUNTED_ENTRIES = 500;
 /**
- * The statistics of x264 and x265 outgrow any limit for copies. Nothing can be renamed over a mount, and x264 then
- * succeeds with the old file. Other files stay mounts, because tar and cp -a would store a link without its data.
+ * Matches the statistics of x264 and x265, which are shown as links. They are too large to copy, and nothing can be
+ * renamed over a mount, so x264 would succeed with the old file. Other files stay mounts, because tar and cp -a would
+ * store a link without its data.
  */
 const ENCODER_STATISTICS = /\.(?:mb|cu)tree$/;
 const SQLITE_HEADER = 'SQLite format 3\0';
@@ -26,7 +28,7 @@ const ADVICE = 'choose another folder for out';
 
 /** All paths are real. */
 export interface CoverRequest {
-  /** The shown folder that is the covered one, or holds it. */
+  /** The shown folder that is, or contains, the covered folder. */
   readonly grant: string;
   /** What the name of an output begins with. */
   readonly out: string;
@@ -41,7 +43,10 @@ export class FolderCover {
     private readonly hidden: ReadonlySet<string>,
   ) {}
 
-  /** Call it when the stand-in is in the view. @throws TaskError `invalid_args` */
+  /**
+   * Copies or mounts the covered entries. Call it after the stand-in was added to the view.
+   * @throws TaskError `invalid_args`
+   */
   static async open(view: JobView, standIn: StandIn, request: CoverRequest): Promise<FolderCover> {
     const { folder } = standIn;
     // A folder that only collects results stays empty, so that a script's `*.txt` finds no other job's files.
@@ -51,7 +56,7 @@ export class FolderCover {
     const isOwn = (name: string): boolean =>
       name.startsWith(request.out) || (isBackup(name) && name.startsWith(`.${request.out}`));
     let neighbours = entries.filter(({ name }) => !isOwn(name));
-    // Each run may add backups, which must not bring the folder to its limit.
+    // Drop backups first, because each run may add some, and they must not push the folder over its limit.
     if (neighbours.length > MAX_MOUNTED_ENTRIES) neighbours = neighbours.filter(({ name }) => !isBackup(name));
     const copies = new PrivateCopies(standIn, view.layout);
     const copied = await copies.make(namesOf(neighbours), namesOf(listing));
@@ -59,7 +64,7 @@ export class FolderCover {
     const others = neighbours.filter(({ name }) => hidden.has(name));
     if (others.length <= MAX_MOUNTED_ENTRIES) {
       for (const entry of others) {
-        // Another job may replace the entry in this very moment.
+        // Try twice, because another job may be replacing the entry at this moment.
         if ((await tryShow(view, folder, entry)) || (await tryShow(view, folder, entry))) hidden.delete(entry.name);
       }
     } else if (folder === request.grant) {
@@ -70,7 +75,8 @@ export class FolderCover {
   }
 
   /**
-   * Call it after a success, when the stand-in holds only the outputs.
+   * Warns of entries that stayed hidden, and rejects an empty output that would replace a hidden database. Call it
+   * after a success, when the stand-in holds only the outputs.
    * @param scratch the other names that the program has written there
    * @returns the job's warnings
    * @throws TaskError `output_blocked`
@@ -96,7 +102,7 @@ function namesOf(entries: readonly Dirent[]): string[] {
   return entries.map(({ name }) => name);
 }
 
-/** Where a program's relative paths start. */
+/** Lists the folders from which a program may resolve relative paths. */
 function basesOf({ cwd, file }: CoverRequest): string[] {
   return [cwd, file && dirname(file)].filter((base) => base !== undefined);
 }

@@ -11,34 +11,37 @@ const ABSOLUTE_PATH = /(?<![\w./:])\/[\w.@+~-][\w./@+~-]{0,500}(?<![./])/g;
 /** How shells and `env` name a program that they cannot start, also if only its interpreter is missing. */
 const UNSTARTED =
   /(?<![\w./@+-])[\w./@+-]{1,500}(?=['’]?: (?:(?:command )?not found|cannot execute|bad interpreter|No such))/g;
-/** A stranger may have chosen the paths, so a shell touches them first: they may be on a mount that hangs. */
+/** A shell script that touches the paths first, because a remote sender may have chosen some on a hung mount. */
 const TOUCH = 'search=$1; shift; for path do [ -e "$path" ]; PATH=$search command -v -- "$path"; done; :';
 
-export interface Surroundings {
+export interface SearchContext {
   readonly layout: Layout;
   /** The value of `PATH`. */
   readonly path: string;
-  /** Without links. */
+  /** The real path of the home folder. */
   readonly home: string;
   /** The folder with the inputs of a job from a fleet, all of which the program sees. */
   readonly copy: string | undefined;
 }
 
-/** The result is for the host's log only: it would tell a sender which files exist. Never rejects. */
-export async function hiddenPathsIn(text: string, around: Surroundings, run: typeof runScript): Promise<string[]> {
-  const { layout, copy } = around;
+/**
+ * Lists the hidden paths in `text`. Use them only in the host's log, because they reveal which files exist. Never
+ * rejects.
+ */
+export async function hiddenPathsIn(text: string, context: SearchContext, run: typeof runScript): Promise<string[]> {
+  const { layout, copy } = context;
   const matches = (pattern: RegExp): string[] =>
     [...new Set(text.match(pattern))]
       .filter((path) => !isKernelPath(path) && !(copy !== undefined && isWithin(path, copy)))
       .slice(-MAX_CANDIDATES);
   const [programs, mentioned] = [matches(UNSTARTED), matches(ABSOLUTE_PATH)];
   if (programs.length + mentioned.length === 0) return [];
-  const words = [around.path, ...programs, ...mentioned];
+  const words = [context.path, ...programs, ...mentioned];
   if ((await run(TOUCH, words, AbortSignal.timeout(WITHIN_MS)).catch(() => undefined)) === undefined) return [];
   const scaffold = layout.scaffoldIn('/');
   const hidden: string[] = [];
   for (const program of programs) {
-    const installation = await installationOf(program, around.path, around.home).catch(() => undefined);
+    const installation = await installationOf(program, context.path, context.home).catch(() => undefined);
     hidden.push(...(installation?.needs ?? []).filter((path) => !layout.has(path)));
   }
   for (const path of mentioned) {

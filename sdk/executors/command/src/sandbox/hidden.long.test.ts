@@ -36,7 +36,7 @@ describe.runIf(requires('bubblewrap', 'python'))('a sandbox', { timeout: 120_000
     expect(await both(desk, [program, '{file}', '{out}'], { args })).toEqual({ confined: '', control: SECRET });
   });
 
-  test('takes the home for no prefix of a program in ~/bin', async () => {
+  test('does not treat the home as the prefix of a program in ~/bin', async () => {
     const desk = await makeDesk();
     desk.write('share/notes', SECRET);
     desk.write('bin/reader', '#!/bin/sh\ncat ~/share/notes\n', 0o755);

@@ -1,6 +1,6 @@
 /**
  * Finds what a program needs to start: it follows `PATH`, each link and each `#!` line. Where one of them lies in
- * `PREFIX/bin`, that prefix's programs, libraries and data belong to it, which covers venvs, conda and nvm.
+ * `PREFIX/bin`, the program also needs that prefix's programs, libraries and data, which covers venvs, conda and nvm.
  */
 import { access, constants, open } from 'node:fs/promises';
 import { basename, dirname, isAbsolute } from 'node:path';
@@ -8,7 +8,7 @@ import { partsOf } from './prefix.js';
 import { type Route, routeOf } from './route.js';
 
 const HEAD_BYTES = 4_096;
-/** Their launchers need a daemon, or a sandbox of their own. */
+/** Package formats that cannot run in the sandbox, because their launchers need a daemon or a sandbox of their own. */
 const PACKAGES = {
   Snap: { path: /^(?:\/var\/lib\/snapd)?\/snap\/|^\/usr\/bin\/snap$/, script: /^[ \t]*exec \/snap\/bin\//m },
   Flatpak: { path: /\/flatpak\/exports\/bin\/|^\/usr\/bin\/flatpak$/, script: /^[ \t]*exec (?:\S*\/)?flatpak run /m },
@@ -23,12 +23,12 @@ export interface Installation {
   readonly packaging: string | undefined;
 }
 
-/** @param path the value of `PATH` @param home without links */
+/** @param path the value of `PATH` @param home the real path of the home folder */
 export async function installationOf(program: string, path: string, home: string): Promise<Installation> {
   const routes: Route[] = [];
   const needs: string[] = [];
   let packaging: string | undefined;
-  // A set also visits what is added while it is walked.
+  // The loop also visits the interpreters that it adds to this set.
   const programs = new Set([program]);
   for (const name of programs) {
     const route = await find(name, path);
@@ -57,7 +57,9 @@ export async function installationOf(program: string, path: string, home: string
   return { routes, needs, packaging };
 }
 
-/** A relative folder of `PATH` is left out, so that a submitter's directory never decides what is shown. */
+/**
+ * Finds a program. It skips relative folders in `PATH`, so that a submitter's directory never decides what is shown.
+ */
 async function find(program: string, path: string): Promise<Route | undefined> {
   const candidates = program.includes('/') ? [program] : path.split(':').map((folder) => `${folder || '.'}/${program}`);
   for (const candidate of candidates.filter((each) => isAbsolute(each))) {
@@ -65,14 +67,14 @@ async function find(program: string, path: string): Promise<Route | undefined> {
       () => true,
       () => false,
     );
-    // A program that is named by its path is shown anyway, so that its start fails for the true reason.
+    // A program that is named by its path is shown even if it is not executable, so that it fails for the true reason.
     const route = isRunnable || candidate === program ? await routeOf(candidate) : undefined;
     if (route?.stats.isFile()) return route;
   }
   return undefined;
 }
 
-/** The beginning of the file, if it is a script. */
+/** Returns the beginning of the file if it is a script, and otherwise an empty string. */
 async function scriptIn(file: string): Promise<string> {
   const handle = await open(file, 'r').catch(() => undefined);
   if (handle === undefined) return '';
@@ -90,7 +92,7 @@ function packagingOf(places: readonly string[], script: string): string | undefi
   )?.[0];
 }
 
-/** `#!/usr/bin/env -S A=1 python3 -u` has two: `env` and `python3`. */
+/** Lists a script's interpreters. `#!/usr/bin/env -S A=1 python3 -u` has two: `env` and `python3`. */
 function interpretersOf(script: string): string[] {
   const [interpreter, ...words] = /^#!(.*)/.exec(script)?.[1]?.trim().split(/\s+/) ?? [];
   if (interpreter === undefined) return [];

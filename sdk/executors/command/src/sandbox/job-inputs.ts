@@ -29,7 +29,7 @@ export async function showInputs(
       return { ...folders, guard: await checkInputs(files.named, options.cwd, files.out?.path, job) };
     }
     case 'fleetCopy':
-      // The sender has checked these inputs before they travelled.
+      // The sender has already checked these inputs.
       await view.addCopy(files.folder);
       return { ...(await showNamedInputs(view, { ...options, paths })), guard: paths[0] ?? '' };
   }

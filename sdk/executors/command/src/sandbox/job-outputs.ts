@@ -1,4 +1,7 @@
-/** The outputs of a sandboxed job. Order of events: `open` → the program runs → `commit` after a success → `discard`. */
+/**
+ * Stages and delivers the outputs of a sandboxed job. Order of events: `open` → the program runs → `commit` after a
+ * success → `discard`.
+ */
 import { relative } from 'node:path';
 import { fileErrorMessage, flushTree, MAX_DEPTH } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
@@ -11,7 +14,7 @@ import type { Layout } from './layout.js';
 import { type Pruned, prune } from './stand-in.js';
 
 export interface Committed extends Pruned {
-  /** Where the program has seen the names in `ignored`. */
+  /** The folder in the sandbox that contained the names in `ignored`. */
   readonly folder: string;
   /** What the program has written into its copies of subfolders. */
   readonly strays: readonly string[];
@@ -51,7 +54,7 @@ export class JobOutputs {
     }
   }
 
-  /** Puts the outputs on the disk and into their place. @throws TaskError */
+  /** Flushes the outputs if `mustFlush` is set, and moves them into the real output folder. @throws TaskError */
   async commit(mustFlush: boolean, signal: AbortSignal): Promise<Committed> {
     const { folder, from, path } = this.standIn;
     const scaffold = new Set([...this.layout.scaffoldIn(folder)].map((each) => relative(folder, each)));
@@ -70,7 +73,7 @@ export class JobOutputs {
     return { hasOutputs, ignored, folder, strays, warnings: [...unseen, ...replaced] };
   }
 
-  /** Call it while the view is open. Never rejects. */
+  /** Removes the staging folder. Call it while the view is open. Never rejects. */
   async discard(): Promise<void> {
     await this.delivery.discard(this.standIn.to).catch(() => undefined);
   }

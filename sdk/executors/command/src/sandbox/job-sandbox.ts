@@ -1,8 +1,8 @@
 /**
- * The sandbox of one job. It never lets a program start outside.
+ * Builds the sandbox of one job, and never lets its program start outside.
  *
- * Order of events: `build` finds bubblewrap and what to show → `wrap` gives the command line → the program runs →
- * after a success, `deliver` moves its outputs from the stand-in to their place → `close`, in every case.
+ * Order of events: `build` finds bubblewrap and what to show → `wrap` gives the command line → the program runs → after
+ * a success, `deliver` moves its outputs from the stand-in to the real folder → `close`, in every case.
  */
 import { diskErrorCode, fileErrorMessage, fullDiskCode, type runScript } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
@@ -30,10 +30,15 @@ import { type AccountFile, accountFiles } from './user-account.js';
 import { fontPaths, type Touch } from './user-fonts.js';
 import { makeFontsWritable } from './writable-fonts.js';
 
-/** The kernel's limit only stops a fork bomb between two polls. It is higher, so that the watch can name the key. */
+/**
+ * The kernel's process limit only stops a fork bomb between two polls. It is higher than the task's, so that the
+ * resource watch normally acts first, with an error that names `max_processes`.
+ */
 const KERNEL_PROCESS_FACTOR = 2;
 const SPARE_PROCESSES = 16;
-/** A shell touches the paths first. On a mount that hangs, a call of this process would hold up other jobs. */
+/**
+ * A shell script that touches the paths first, because on a hung mount a call of this process would block other jobs.
+ */
 const TOUCH = 'PATH=$1 command -v -- "$2"; shift 2; for path do [ -e "$path" ]; done; :';
 
 export interface SandboxRequest {
@@ -105,7 +110,9 @@ export class JobSandbox {
     }
   }
 
-  /** The fields that make a request start `command` inside. `onBuilt` gets the pid of the sandbox's first process. */
+  /**
+   * Returns the request fields that start `command` in the sandbox. `onBuilt` receives the pid of its first process.
+   */
   wrap(
     command: readonly string[],
     onBuilt: (pid: number) => void,
@@ -113,7 +120,8 @@ export class JobSandbox {
     const { launch, job } = this.request;
     const { env, mechanism, account, view } = this.parts;
     const { bwrap, options } = mechanism;
-    // Not in bubblewrap's own environment, where a variable such as LD_PRELOAD would act outside.
+    // Keep the variables out of bubblewrap's own environment, where one such as LD_PRELOAD would act outside the
+    // sandbox.
     const variables = Object.entries(env).flatMap(([name, value]) => ['--setenv', name, value]);
     if (variables.some((word) => word.includes('\0'))) throw new TaskError('invalid_args', 'a variable contains NUL');
     const nextFd = SANDBOX_FDS.files + view.handles.length;
@@ -137,7 +145,7 @@ export class JobSandbox {
   /** The size of the sandbox's files in memory. */
   readonly fileBytes = (): number => Math.max(0, this.#start.fileBytes() - this.parts.fontBytes);
 
-  /** Until then, all output is bubblewrap's. */
+  /** Whether bubblewrap has built the sandbox. Until then, all output is bubblewrap's. */
   get isBuilt(): boolean {
     return this.#start.isBuilt;
   }
@@ -147,12 +155,15 @@ export class JobSandbox {
     return !this.isBuilt && (await this.parts.view.isOutdated());
   }
 
-  /** @param stderr the beginning of that stream @throws SandboxUnavailable if the run has ended before its program */
+  /**
+   * @param stderr the beginning of the run's standard error
+   * @throws SandboxUnavailable if the run ended before its program started
+   */
   requireBuilt(stderr: string): void {
     if (!this.#start.isBuilt) throw brokenSandbox(stderr.trim().split('\n')[0] || 'bwrap has ended without a message');
   }
 
-  /** Puts the outputs on the disk and into their place. @throws TaskError */
+  /** Delivers the outputs, and lists what else the program has written. @throws TaskError */
   async deliver(): Promise<Omit<RunFiles, 'out'> & { warnings: readonly string[] }> {
     const { launch, job } = this.request;
     const { outputs, dropped } = this.parts;
@@ -168,7 +179,7 @@ export class JobSandbox {
     };
   }
 
-  /** A sentence for the host's log, if the text mentions paths that the sandbox hides. */
+  /** Returns a hint for the host's log if the text mentions paths that the sandbox hides. */
   async hintFor(text: string): Promise<string | undefined> {
     const { launch, run } = this.request;
     const copy = launch.files.kind === 'fleetCopy' ? launch.files.folder : undefined;
@@ -178,14 +189,14 @@ export class JobSandbox {
     return `the sandbox hides ${hidden.join(', ')}; if the program itself needs that, add it to sandbox = { read = […] }`;
   }
 
-  /** Clauses for `doctor`. */
+  /** Returns clauses for `doctor` about what the sandbox shows and hides. */
   survey(): Promise<string[]> {
     return surveyOf(this.parts.common, this.parts.env['PATH'] ?? '');
   }
 
-  /** What the error of a failed program says about its sandbox. */
+  /** Returns what the error of a failed program says about its sandbox. */
   describe(stderr: string): string {
-    // Many programs remove their temporary files before they exit.
+    // Check the message too, because many programs remove their temporary files before they exit.
     if (this.#start.fileBytes() >= this.request.limits.memoryBytes || stderr.includes('No space left on device'))
       return "it ran in a sandbox, where files in /tmp and the home count towards the task's max_memory_gib";
     const [folder] = this.parts.inputs.readOnly;
@@ -200,7 +211,9 @@ export class JobSandbox {
   }
 }
 
-/** Whether the job may follow links. The broker is asked at most once, and only if that matters. */
+/**
+ * Returns a check of whether the job may follow links, which a watch's job may not. It asks the broker at most once.
+ */
 function linkRuleOf({ host, job }: SandboxRequest): () => Promise<boolean> {
   let isWatched: Promise<boolean> | undefined;
   return async () => {
@@ -219,7 +232,7 @@ function fileError(cause: unknown, { files, cwd }: SandboxRequest['launch']): un
   if (cause instanceof TaskError || syscall === undefined) return cause;
   const diskError = diskErrorCode(cause);
   if (diskError !== undefined) {
-    // The path of a descriptor would mean nothing to the user.
+    // Name the job's own paths instead of one in /proc, which would mean nothing to the user.
     const named = [...originalsOf(files), files.out?.path ?? cwd];
     const place = path?.startsWith('/proc/') === false ? path : shortList(named).join(' or ');
     return new TaskError(

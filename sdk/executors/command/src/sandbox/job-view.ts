@@ -1,6 +1,7 @@
 /**
- * What one job adds to its task's view: its inputs, the stand-in for the folder of `out`, and its working directory.
- * Others may write to those folders, so each file is opened first, and bubblewrap mounts the open file.
+ * Adds one job's paths to its task's view: its inputs, its working directory, and the stand-in, which is the staging
+ * folder mounted in place of the folder of `out`. Others may write to those folders, so each file is opened first, and
+ * bubblewrap mounts the open file.
  */
 import { access, constants, type FileHandle, open, readlink } from 'node:fs/promises';
 import { isWithin, throwIfDiskError } from '@reelhost/daemon/internal';
@@ -14,19 +15,21 @@ import type { MemoryFolder } from './task-view.js';
 
 /** Linux's flag for a descriptor that only names a file. */
 const O_PATH = 0o10000000;
-/** What the program finds as a link is mounted read-only below this folder, under its own path. */
+/** A file that the program sees as a link is mounted read-only below this folder, under its own path. */
 export const ORIGINALS = '/reelhost/originals';
 
-/** Its `from` and `to` lead through descriptors, so they stay true whatever others rename in the folder of `out`. */
+/**
+ * The mounted staging folder. `from` and `to` go through descriptors, so no rename in the folder of `out` breaks them.
+ */
 export interface StandIn extends Places {
   /** The real path of the stand-in when the job started. */
   readonly path: string;
-  /** Where the program sees it. */
+  /** The path at which the program sees the stand-in. */
   readonly folder: string;
 }
 
 export class JobView {
-  /** They become the descriptors from `SANDBOX_FDS.files` on. */
+  /** The open files that bubblewrap receives, as the descriptors from `SANDBOX_FDS.files` on. */
   readonly handles: FileHandle[] = [];
   /** The real folder of `out`, which the sandbox must not get. */
   #outFolder: FileHandle | undefined;
@@ -35,8 +38,9 @@ export class JobView {
   constructor(readonly layout: Layout) {}
 
   /**
+   * Shows a single input file.
    * @param mayFollowLinks false for a file that a watch has found, which had no link in its path then
-   * @returns its real path
+   * @returns the file's real path
    * @throws TaskError `invalid_args`
    */
   async addInput(path: string, mayFollowLinks: () => Promise<boolean>): Promise<string> {
@@ -46,7 +50,10 @@ export class JobView {
     return route.real;
   }
 
-  /** Makes the path of an input lead to its end, but shows nothing yet. @throws TaskError `invalid_args` */
+  /**
+   * Recreates the links in an input's path inside the sandbox, but does not show the input yet.
+   * @throws TaskError `invalid_args`
+   */
   async follow(path: string, mayFollowLinks: () => Promise<boolean>): Promise<Route> {
     const route = await strictRouteOf(path);
     if (route === undefined) throw new TaskError('invalid_args', `${path} does not exist or cannot be reached`);
@@ -55,7 +62,7 @@ export class JobView {
     return route;
   }
 
-  /** Shows a real path, read-only. Call it once for each. @throws TaskError `invalid_args` */
+  /** Shows a real path, read-only. Call it once for each path. @throws TaskError `invalid_args` */
   async show(real: string, mustBeFile: boolean, path = real): Promise<void> {
     if (!(await this.#pin(real, real, 'shown', mustBeFile))) throw swapped(path, 'show it');
   }
@@ -66,7 +73,7 @@ export class JobView {
     this.layout.lead({ links: [{ path: real, target: ORIGINALS + real }], detours: [] });
   }
 
-  /** Shows a real folder, in which the program can write without changing it. */
+  /** Shows a real folder under an overlay, so that the program can write there without changing the folder. */
   addOverlay(path: string): void {
     const words = ['--overlay-src', path, '--tmp-overlay', path];
     this.layout.mount({ path, kind: 'shown', words, isPinned: true, isOverlay: true });
@@ -81,9 +88,9 @@ export class JobView {
   }
 
   /**
-   * Puts `standIn` in the place of the folder of `out`.
+   * Mounts `standIn` in place of the folder of `out`.
    * @param mayFollowLinks false for the results of a watch, whose folder had no link in its path
-   * @param at another place for it
+   * @param at a different mount point for the stand-in
    * @throws TaskError `invalid_args`, `output_blocked`
    */
   async addStandIn(
@@ -109,7 +116,7 @@ export class JobView {
     return { path: standIn, folder, from: pathOf(handle), to: pathOf(this.#outFolder) };
   }
 
-  /** @returns its real path, or undefined if it cannot be entered */
+  /** Creates the working directory in the sandbox. Returns its real path, or undefined if it cannot be entered. */
   async addWorkingDir(cwd: string, memoryFolder: MemoryFolder): Promise<string | undefined> {
     const route = await access(cwd, constants.X_OK).then(() => strictRouteOf(cwd), throwIfDiskError);
     if (!route?.stats.isDirectory()) return undefined;
@@ -135,7 +142,7 @@ export class JobView {
     await Promise.all([...this.handles.splice(0), this.#outFolder].map((handle) => handle?.close()));
   }
 
-  /** Mounts the file that is at `source` now. @returns undefined if a link has got into that path */
+  /** Mounts the file that is at `source` now. @returns undefined if that path now contains a link */
   async #pin(source: string, path: string, kind: MountKind, mustBeFile: boolean): Promise<FileHandle | undefined> {
     const handle = await openExactly(source, mustBeFile);
     if (handle === undefined) return undefined;
@@ -151,7 +158,9 @@ export async function isAt(descriptorPath: string, real: string): Promise<boolea
   return (await readlink(descriptorPath)).toLowerCase() === real.toLowerCase();
 }
 
-/** Undefined if a link has got into the path. */
+/**
+ * Opens a real path. Returns undefined if it now contains a link, or `mustBeFile` is set and it is not a regular file.
+ */
 export async function openExactly(real: string, mustBeFile: boolean): Promise<FileHandle | undefined> {
   const handle = await open(real, O_PATH | constants.O_NOFOLLOW);
   const [stats, isThere] = await Promise.all([handle.stat(), isAt(pathOf(handle), real)]).catch(
@@ -169,7 +178,10 @@ export function pathOf({ fd }: FileHandle): string {
   return `/proc/self/fd/${fd}`;
 }
 
-/** The owner's own link, in a watch's `--args` or in a step, cannot be told from one that a stranger has put there. */
+/**
+ * Rejects any link in the path of a watch's job. The owner's own link, in a watch's `--args` or in a step, cannot be
+ * distinguished from one that another user has put there.
+ */
 async function checkLinks(
   path: string,
   route: Route,

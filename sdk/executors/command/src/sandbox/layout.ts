@@ -1,21 +1,21 @@
 /**
- * The file system of one sandbox, as options for bubblewrap. Everything keeps its path: a mount goes to the real path,
- * and the links that lead there are made again. The root is empty, so only what is added here exists.
+ * Describes the file system of one sandbox as options for bubblewrap. Everything keeps its path: a mount goes to the
+ * real path, and the links that lead there are made again. The root is empty, so only what is added here exists.
  */
 import { dirname } from 'node:path';
 import { isWithin } from '@reelhost/daemon/internal';
 import type { Route } from './route.js';
 
-/** `shown` is a part of the host, read-only. The others cover it: with a writable folder, or with nothing. */
+/** `shown` exposes a part of the host, read-only. The other kinds cover it with a writable folder, or with nothing. */
 export type MountKind = 'shown' | 'memory' | 'standIn' | 'mask';
 
 export interface Mount {
   readonly path: string;
   readonly kind: MountKind;
   readonly words: readonly string[];
-  /** It is mounted from an open file, so it is needed even inside a folder that is shown. */
+  /** True if the mount must be made even inside a shown folder, as for an open file or an overlay. */
   readonly isPinned?: boolean;
-  /** It is shown, and what the program writes there stays in memory. */
+  /** True for a shown folder in which the program's writes stay in memory. */
   readonly isOverlay?: boolean;
 }
 
@@ -36,7 +36,7 @@ export class Layout {
     this.mount({ path: route.real, kind: 'shown', words: ['--ro-bind', route.real, route.real] });
   }
 
-  /** Makes the path of the route lead to its end, but puts nothing there. */
+  /** Adds the links and folders through which a route passes, but nothing at its end. */
   lead({ links, detours }: Pick<Route, 'links' | 'detours'>): void {
     for (const { path, target } of links) this.#entries.set(path, ['--symlink', target, path]);
     for (const path of detours) this.addFolder(path);
@@ -46,7 +46,7 @@ export class Layout {
     if (path !== '/') this.#entries.set(path, ['--dir', path]);
   }
 
-  /** bubblewrap fills the file from a descriptor. */
+  /** Adds a file that bubblewrap fills from a descriptor. */
   addCopy(path: string, fd: string): void {
     this.#entries.set(path, ['--file', fd, path]);
   }
@@ -61,7 +61,7 @@ export class Layout {
     return [...this.#mounts.keys()].some((path) => path !== folder && isWithin(path, folder));
   }
 
-  /** The innermost mount that holds this real path. */
+  /** Returns the innermost mount that contains this real path. */
   mountOf(path: string): Mount | undefined {
     for (let at = path; at !== '/'; at = dirname(at)) {
       const mount = this.#mounts.get(at);
@@ -76,7 +76,7 @@ export class Layout {
     return this.mountOf(path)?.kind === 'shown' || this.#entries.get(path)?.[0] === '--symlink';
   }
 
-  /** The paths below a folder that only exist to hold mounts and links. */
+  /** Lists the paths below a folder that exist only to hold mounts and links. */
   scaffoldIn(folder: string): Set<string> {
     const paths = new Set<string>();
     for (const path of [...this.#mounts.keys(), ...this.#entries.keys()])
@@ -91,7 +91,10 @@ export class Layout {
     return mounts.filter((mount) => mount.kind === 'memory' || mount === overlay).map(({ path }) => path);
   }
 
-  /** Outer mounts come first. What a shown folder holds already is left out, because nothing can be made in it. */
+  /**
+   * Returns bubblewrap's options, with outer mounts first. It omits what a shown folder already contains, because
+   * nothing can be created there.
+   */
   words(): string[] {
     const isShown = (path: string): boolean => this.mountOf(path)?.kind === 'shown';
     const mounts = [...this.#mounts.values()]

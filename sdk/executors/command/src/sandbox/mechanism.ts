@@ -14,7 +14,7 @@ export interface Mechanism {
   readonly options: BubblewrapOptions;
 }
 
-/** The host's fault and not the job's, so a fleet moves the job. */
+/** The sandbox cannot start. That is the host's fault and not the job's, so a fleet moves the job to another host. */
 export class SandboxUnavailable extends TaskError {
   constructor(
     readonly problem: string,
@@ -24,7 +24,7 @@ export class SandboxUnavailable extends TaskError {
   }
 }
 
-/** By the program's path. Only a usable one is remembered, so a repair needs no restart. */
+/** The `--help` text of each bubblewrap, by path. Only a usable one is cached, so a repair needs no restart. */
 const helps = new Map<string, string>();
 
 /** @throws SandboxUnavailable, or the reason of `signal` */
@@ -40,7 +40,7 @@ export async function findMechanism(
   const bwrap = sandboxProgram('bwrap', env);
   if (bwrap === undefined) throw brokenSandbox('bwrap is not installed');
   const help = helps.get(bwrap) ?? (await helpOf(bwrap, signal));
-  // Without it, a file could be swapped for a link between our check and the mount.
+  // Without this option, a file could be swapped for a link between our check and the mount.
   if (!help.includes('--ro-bind-fd')) {
     const fix = "install your distribution's security updates, or bubblewrap 0.10 or newer";
     throw new SandboxUnavailable(`the task's sandbox cannot start: ${bwrap} lacks --ro-bind-fd`, fix);

@@ -1,6 +1,7 @@
 /**
  * Shows the files and folders that a job of a task with `inputs` names, each at its own path. The program never writes
- * to them. Where it starts, a folder is an overlay that keeps changes in memory, so it can write as in a fleet's copy.
+ * to them. An input folder in which it starts gets an overlay that keeps changes in memory, so that it can write there
+ * as it can in a fleet's copy.
  */
 import { lstat, readdir } from 'node:fs/promises';
 import { isKernelPath, isWithin } from '@reelhost/daemon/internal';
@@ -13,7 +14,7 @@ import type { JobView } from './job-view.js';
 import { type Route, routesOf, strictRouteOf } from './route.js';
 import { hiddenRoutes, type MemoryFolder, maskAll, type SandboxedTask } from './task-view.js';
 
-/** Each takes a descriptor and a mount. */
+/** Each named path takes a descriptor and a mount. */
 const MAX_NAMED_PATHS = 500;
 
 /**
@@ -35,7 +36,9 @@ export interface NamedInputs {
   canOverlay(folder: string): Promise<boolean>;
 }
 
-/** The real paths of the input folders in which a program on a fleet could write where it starts. */
+/**
+ * The real paths of the input folders that contain the working directory, or lie in it. On a fleet they are writable.
+ */
 export interface StartFolders {
   readonly overlays: string[];
   /** bubblewrap cannot put an overlay on these. */
@@ -64,7 +67,7 @@ export async function showNamedInputs(view: JobView, inputs: NamedInputs): Promi
     const isFolder = stats.isDirectory();
     if (isFolder) requireShowable(real, home, hidden);
     const isAtStart = isFolder && start !== undefined && (isWithin(start.real, real) || isWithin(real, start.real));
-    // bubblewrap finds an overlay by its path, which a stranger could swap for a link in a watched folder.
+    // A watch's job gets no overlay, because bubblewrap mounts one by path, and another user could swap it for a link.
     if (isAtStart && (await mayFollowLinks()))
       folders[(await inputs.canOverlay(real)) ? 'overlays' : 'readOnly'].push(real);
     if (folders.overlays.includes(real)) view.addOverlay(real);
@@ -75,8 +78,8 @@ export async function showNamedInputs(view: JobView, inputs: NamedInputs): Promi
 }
 
 /**
- * Checks the inputs as a fleet does, because the program would miss the file behind a link that leads out. Nothing
- * travels, so no limit applies.
+ * Checks the inputs as a fleet does, because the program could not read the target of a link that leads out of them.
+ * Nothing is sent, so no size limit applies.
  * @throws TaskError `invalid_args`, `input_changed`
  */
 export async function checkInputs(
@@ -91,13 +94,13 @@ export async function checkInputs(
 }
 
 /**
- * The paths that the program has made or changed in an overlay. Of a new folder it has only the top.
- * @param seen leads to the program's view of `folder`
+ * Lists the paths that the program has created or changed in an overlay. Of a new folder it lists only the top.
+ * @param seen a path to the program's view of `folder`
  */
 export async function namesWritten(seen: string, folder: string): Promise<string[]> {
   const written: string[] = [];
   for (const name of await readdir(seen).catch(() => [])) {
-    // The outputs of this job and of others wait in such folders, which come and go.
+    // Skip the staging folders of this job and of others, which come and go.
     if (name.startsWith('.reelhost-')) continue;
     const [after, before] = await Promise.all(
       [seen, folder].map((at) => lstat(`${at}/${name}`).catch(() => undefined)),

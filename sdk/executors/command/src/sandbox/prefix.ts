@@ -8,9 +8,12 @@ import { isWithin } from '@reelhost/daemon/internal';
 import { type Route, routeOf, routesOf } from './route.js';
 
 const LIBRARIES = /^lib(?:32|64|x32|exec|s|.+\.so[.\d]*)?$/;
-/** Without `etc/fonts`, conda's fontconfig picks other fonts. The rest of a prefix's `etc` may hold keys. */
+/**
+ * Parts of a prefix that need no marker. Without `etc/fonts`, conda's fontconfig picks other fonts. The rest of `etc`
+ * may hold keys.
+ */
 const COMMON_PARTS = ['bin', 'pyvenv.cfg', 'fonts', 'etc/fonts'];
-/** Each part is shown if the prefix has one of these paths, which only an installer makes. */
+/** Each of these parts is shown if the prefix has one of its marker paths, which only an installer creates. */
 const MARKED_PARTS = {
   share: ['pyvenv.cfg', 'conda-meta', 'lib/pkgconfig', 'lib64/pkgconfig', 'share/man/man1'],
   conf: ['lib/jvm.cfg'],
@@ -23,7 +26,10 @@ export interface PrefixProgram {
   readonly kind: 'link' | 'script' | 'binary' | 'interpreter';
 }
 
-/** The home is no prefix, and `~/.local/share` holds keyrings and mail. `/usr` is shown anyway. */
+/**
+ * Returns the parts of a prefix to show. It shows neither the home nor `~/.local/share`, which holds keyrings and mail.
+ * `/usr` is shown anyway.
+ */
 export async function partsOf(prefix: string, program: PrefixProgram, home: string): Promise<Route[]> {
   if (isWithin(home, prefix) || isWithin(prefix, '/usr')) return [];
   const personal = [home, (await routeOf(`${home}/.local/share`))?.real ?? home];
@@ -33,7 +39,8 @@ export async function partsOf(prefix: string, program: PrefixProgram, home: stri
   };
   const libraries = (await namesIn(prefix)).filter((name) => LIBRARIES.test(name));
   const parts = new Set([...COMMON_PARTS, ...libraries]);
-  for (const [part, marks] of Object.entries(MARKED_PARTS)) if ((await existing(marks)).length > 0) parts.add(part);
+  for (const [part, markerPaths] of Object.entries(MARKED_PARTS))
+    if ((await existing(markerPaths)).length > 0) parts.add(part);
   if (isInstallation(prefix, program, libraries.length > 0)) parts.add('share');
   if (!parts.has('share') && (await existing(['share'])).length > 0)
     for (const name of await namesIn(`${prefix}/share`))

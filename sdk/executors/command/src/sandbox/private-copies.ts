@@ -1,14 +1,14 @@
 /**
- * Copies the small entries of a covered folder into its stand-in, so that a program can change them as it would by hand.
- * A copy never has the name of an output, so it never leaves the sandbox. Others may write to the real folder, so no
- * link is followed. docs/adr/0030-a-sandbox-gets-copies-of-small-files.md says why this is no overlay.
- * A file whose writer pauses during the copy looks unchanged, and so is copied unfinished.
+ * Copies the small entries of a covered folder into its stand-in, so that a program can change them as it would by
+ * hand. A copy never has the name of an output, so it never leaves the sandbox. Others may write to the real folder, so
+ * no link is followed. docs/adr/0030-a-sandbox-gets-copies-of-small-files.md says why this does not use an overlay. A
+ * file whose writer pauses during the copy looks unchanged, and so is copied unfinished.
  */
 import type { Stats } from 'node:fs';
 import { chmod, constants, copyFile, lstat, mkdir, readdir, readlink, statfs, utimes } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
-import { COMPANION_ENDINGS } from '../files/existing-file.js';
+import { COMPANION_SUFFIXES } from '../files/existing-file.js';
 import { openExactly, pathOf, type StandIn } from './job-view.js';
 import type { Layout } from './layout.js';
 import type { Link } from './route.js';
@@ -18,31 +18,33 @@ const MAX_COPIED_ENTRIES = 1_000;
 const MAX_COPIED_BYTES = 64 * 2 ** 20;
 /** One large subfolder, such as `.git`, must not use up the limit. */
 const MAX_SUBFOLDER_ENTRIES = 200;
-/** The outputs need the same disk. */
+/** Limits the copies' share of the free space, because the outputs need the same disk. */
 const MAX_SHARE_OF_FREE_SPACE = 0.1;
 const ENTRIES_AT_ONCE = 32;
 
 interface Original {
-  /** Its path from the covered folder. */
+  /** The path relative to the covered folder. */
   readonly name: string;
   readonly stats: Stats;
 }
 
-/** An entry of the covered folder with all that it holds, outer ones first. It is copied whole or not at all. */
+/** An entry of the covered folder with all its content, parents first. It is copied whole or not at all. */
 interface Tree {
   readonly name: string;
   readonly members: readonly Original[];
   readonly bytes: number;
 }
 
-/** Whether the program would miss this entry of a covered folder. A mask stays a mask. */
+/**
+ * Whether the stand-in hides this entry of the folder. An entry with a mount of its own, such as a mask, keeps that.
+ */
 export function isCovered(layout: Layout, folder: string, name: string): boolean {
   const path = `${folder}/${name}`;
   return !name.startsWith('.reelhost-') && !layout.has(path) && layout.mountOf(path)?.path !== path;
 }
 
 export class PrivateCopies {
-  /** Each copy as it was made, by its path from the stand-in. */
+  /** The stats of each copy when it was made, by its path relative to the stand-in. */
   readonly #made = new Map<string, Stats>();
 
   constructor(
@@ -50,13 +52,17 @@ export class PrivateCopies {
     private readonly layout: Layout,
   ) {}
 
-  /** @param listing all names in the folder @returns those of `names` that are copied */
+  /**
+   * Copies as many of `names` as the limits allow.
+   * @param listing all names in the folder
+   * @returns the names that were copied
+   */
   async make(names: readonly string[], listing: readonly string[]): Promise<Set<string>> {
     const copied = new Set<string>();
     if (names.length === 0 || names.length > MAX_COPIED_ENTRIES) return copied;
     const live = liveDatabases(listing);
     const trees = await this.#treesOf(names.filter((name) => !live.has(name)));
-    await forEach(smallestWithin(trees, await this.#room()), async ({ name, members }) => {
+    await forEach(smallestWithin(trees, await this.#capacity()), async ({ name, members }) => {
       if (await this.#copyTree(members).catch(() => false)) return void copied.add(name);
       for (const member of members) this.#made.delete(member.name);
       await removeTree(`${this.standIn.from}/${name}`);
@@ -65,8 +71,8 @@ export class PrivateCopies {
   }
 
   /**
-   * Removes the copies, except the files that the program has changed in the stand-in itself: those count as new ones.
-   * Call it only when the sandbox's processes are gone.
+   * Removes the copies, except top-level files that the program has changed, which count as new files. Call it only
+   * when the sandbox's processes are gone.
    * @returns what the program has written into subfolders
    */
   async remove(): Promise<string[]> {
@@ -91,7 +97,7 @@ export class PrivateCopies {
     return dropped.sort();
   }
 
-  async #room(): Promise<number> {
+  async #capacity(): Promise<number> {
     const disk = await statfs(this.standIn.from).catch(() => undefined);
     // Some network file systems report no size.
     if (disk === undefined || disk.blocks === 0) return MAX_COPIED_BYTES;
@@ -102,8 +108,8 @@ export class PrivateCopies {
     const trees: Tree[] = [];
     let spare = MAX_COPIED_ENTRIES - names.length;
     for (const top of await this.#originals(names)) {
-      const most = Math.min(spare, MAX_SUBFOLDER_ENTRIES);
-      const inner = top.stats.isDirectory() ? await this.#namesBelow(top.name, most).catch(() => undefined) : [];
+      const maximum = Math.min(spare, MAX_SUBFOLDER_ENTRIES);
+      const inner = top.stats.isDirectory() ? await this.#namesBelow(top.name, maximum).catch(() => undefined) : [];
       if (inner === undefined || liveDatabases(inner).size > 0) continue;
       spare -= inner.length;
       const members = [top, ...(await this.#originals(inner))];
@@ -113,7 +119,7 @@ export class PrivateCopies {
     return trees;
   }
 
-  /** Leaves out what is gone, and what no copy can stand for, such as a socket. */
+  /** Reads the entries' stats. It omits entries that are gone, and those that cannot be copied, such as sockets. */
   async #originals(names: readonly string[]): Promise<Original[]> {
     const found = names.map(async (name) => {
       const stats = await lstat(`${this.standIn.folder}/${name}`).catch(() => undefined);
@@ -122,15 +128,15 @@ export class PrivateCopies {
     return (await Promise.all(found)).flat();
   }
 
-  /** Undefined if there are more than `most`. */
-  async #namesBelow(top: string, most: number): Promise<string[] | undefined> {
+  /** Lists the entries below `top`, or returns undefined if there are more than `maximum`. */
+  async #namesBelow(top: string, maximum: number): Promise<string[] | undefined> {
     const names: string[] = [];
     const folders = [top];
     for (const inner of folders) {
       const real = `${this.standIn.folder}/${inner}`;
       for (const entry of await through(real, false, (path) => readdir(path, { withFileTypes: true }))) {
         if (!isCovered(this.layout, real, entry.name)) continue;
-        if (names.push(`${inner}/${entry.name}`) > most) return undefined;
+        if (names.push(`${inner}/${entry.name}`) > maximum) return undefined;
         if (entry.isDirectory()) folders.push(`${inner}/${entry.name}`);
       }
     }
@@ -154,23 +160,23 @@ export class PrivateCopies {
     }
     for (const { name, stats } of members.filter((member) => !member.stats.isSymbolicLink())) {
       const copy = `${from}/${name}`;
-      // bubblewrap may have to make links and mount points in it.
+      // Keep the folder writable, because bubblewrap may have to create links and mount points in it.
       if (stats.isDirectory()) await chmod(copy, stats.mode | constants.S_IRWXU);
-      // Programs such as make compare these times.
+      // Keep the times, because programs such as make compare them.
       await utimes(copy, stats.atimeMs / 1_000, stats.mtimeMs / 1_000);
       this.#made.set(name, await lstat(copy));
     }
-    // bubblewrap makes them after all mounts, which therefore follow none.
+    // Let bubblewrap create the links. It does so after all mounts, so no mount follows one.
     this.layout.lead({ links, detours: [] });
     return true;
   }
 }
 
-/** Databases and their logs. Their readers must share the writer's locks, which copies would not. */
+/** Returns the databases that have a log, and those logs. They are not copied, because readers must share the locks. */
 function liveDatabases(names: readonly string[]): Set<string> {
   return new Set(
-    COMPANION_ENDINGS.flatMap((ending) =>
-      names.filter((name) => name.endsWith(ending)).flatMap((log) => [log, log.slice(0, -ending.length)]),
+    COMPANION_SUFFIXES.flatMap((suffix) =>
+      names.filter((name) => name.endsWith(suffix)).flatMap((log) => [log, log.slice(0, -suffix.length)]),
     ),
   );
 }
@@ -179,7 +185,7 @@ function isUnchanged(before: Stats, now: Stats): boolean {
   return before.size === now.size && before.mtimeMs === now.mtimeMs;
 }
 
-/** Gives `use` a path that no rename can redirect. @throws if a link has got into `real` */
+/** Calls `use` with a path that no rename can redirect. @throws if `real` now contains a link */
 async function through<Result>(
   real: string,
   mustBeFile: boolean,
@@ -190,7 +196,10 @@ async function through<Result>(
   return use(pathOf(handle)).finally(() => handle.close());
 }
 
-/** No work goes on after a failure, because the caller then closes the descriptors in these paths. */
+/**
+ * Runs `work` in batches. It rejects only once a whole batch has settled, because the caller then closes the
+ * descriptors that the work uses.
+ */
 async function forEach<Item>(items: readonly Item[], work: (item: Item) => Promise<void>): Promise<void> {
   for (let at = 0; at < items.length; at += ENTRIES_AT_ONCE) {
     const results = await Promise.allSettled(items.slice(at, at + ENTRIES_AT_ONCE).map(work));

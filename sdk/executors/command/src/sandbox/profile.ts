@@ -1,8 +1,8 @@
 /**
- * The choices that make the sandbox one for tasks: the system that is shown, the variables and the call filter.
+ * Defines the sandbox profile for tasks: the system folders that are shown, the variables and the system call filter.
  *
- * Unlike ffmpeg's profile it has no `--die-with-parent`, which would kill the `xz` of `> >(xz > out.xz)` when the program
- * exits. Its filter allows signals, modes and sockets, because the namespaces keep those inside.
+ * Unlike ffmpeg's profile it has no `--die-with-parent`, which would kill the `xz` of `> >(xz > out.xz)` when the
+ * program exits. Its filter allows signals, modes and sockets, because the namespaces keep those inside.
  */
 import {
   BPF,
@@ -15,7 +15,10 @@ import {
   SYSTEM_DATA,
 } from '@reelhost/session-ops/internal';
 
-/** Any of them may be missing. Java and Chromium need all of `/etc`, and ImageMagick keeps its security policy there. */
+/**
+ * The system paths that are shown, if they exist. Java and Chromium need all of `/etc`, and ImageMagick keeps its
+ * security policy there.
+ */
 export const SYSTEM: readonly string[] = [
   ...['/usr', '/etc', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32'],
   ...STORES,
@@ -26,7 +29,10 @@ export const SYSTEM: readonly string[] = [
   ...SYSTEM_DATA.filter((path) => path.startsWith('/sys/')),
 ];
 
-/** What every program gets. A proxy's address may hold a password, and other variables name things that are hidden. */
+/**
+ * The variables that every program gets. Others are dropped, because a proxy's address may hold a password, and other
+ * values name things that are hidden.
+ */
 const COMMON_VARIABLES = /^(?:PATH|HOME|USER|LANG|LC_\w+|TZ|PYTHONUNBUFFERED|REELHOST_JOB_ID|REELHOST_USES_\w+)$/;
 
 const REFUSED_CALLS: readonly RefusedCall[] = [
@@ -39,7 +45,9 @@ const REFUSED_CALLS: readonly RefusedCall[] = [
   'request_key',
   'keyctl',
 ];
-/** Unix, IPv4, IPv6 and netlink, which a network namespace separates. It does not separate others, such as vsock. */
+/**
+ * The allowed families: Unix, IPv4, IPv6 and netlink. A network namespace isolates these, but not others such as vsock.
+ */
 const SOCKET_FAMILIES = [1, 2, 10, 16];
 const CLONE_NEWUSER = 0x1000_0000;
 const CLONE3 = 435;
@@ -55,8 +63,8 @@ export function sandboxVariables(
 }
 
 /**
- * Undefined where the calls of the architecture are not known.
- * Without a filter, a job can create user namespaces if bubblewrap is older than 0.8.
+ * Returns the system call filter, or undefined for an architecture whose call numbers are unknown. Without a filter, a
+ * job can create user namespaces if bubblewrap is older than 0.8.
  */
 export function taskFilter(architecture: string, { disableUserns }: BubblewrapOptions): Uint8Array | undefined {
   return callFilter(architecture, ({ numbers, socketpair, clone, unshare }) => [
@@ -79,7 +87,10 @@ function usualFamiliesOnly(call: number): Instruction[] {
   ];
 }
 
-/** A filter cannot read the flags of `clone3`. If that call seems to be missing, the C library uses `clone`. */
+/**
+ * Returns rules that forbid new user namespaces. A filter cannot read the flags of `clone3`, so that call fails with
+ * ENOSYS, and the C library falls back on `clone`.
+ */
 function noUserNamespaces(calls: readonly number[]): Instruction[] {
   const { ALLOW, AND, ARGUMENTS_AT, ERRNO, JUMP_IF_EQUAL, LOAD, REFUSE, RETURN } = BPF;
   return [

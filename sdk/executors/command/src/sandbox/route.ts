@@ -4,7 +4,7 @@ import { lstat, readlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isKernelPath, isWithin, throwIfDiskError } from '@reelhost/daemon/internal';
 
-/** As in Linux. */
+/** The maximum number of links in one path, as in Linux. */
 const MAX_LINKS = 40;
 
 export interface Link {
@@ -13,7 +13,7 @@ export interface Link {
 }
 
 export interface Route {
-  /** Where the path ends. It has no link. */
+  /** The real path at which the route ends. */
   readonly real: string;
   readonly stats: Stats;
   /** The links on the way, in their order. */
@@ -23,8 +23,8 @@ export interface Route {
 }
 
 /**
- * Undefined if the absolute path leads nowhere. A path through `/proc` or `/dev` leads nowhere too: `/dev/stdout` would
- * end at this process's own log.
+ * Resolves an absolute path, and returns undefined if it leads nowhere. The same holds for a path through `/proc` or
+ * `/dev` (except `/dev/shm`), because `/dev/stdout` would end at this process's own log.
  * @throws a disk error
  */
 export async function strictRouteOf(path: string): Promise<Route | undefined> {
@@ -54,17 +54,17 @@ export async function strictRouteOf(path: string): Promise<Route | undefined> {
   }
 }
 
-/** For a path that a job may not need, such as a folder of fonts. On a failing disk it leads nowhere. */
+/** Like `strictRouteOf`, but a disk error gives undefined. Use it for optional paths, such as a folder of fonts. */
 export function routeOf(path: string): Promise<Route | undefined> {
   return strictRouteOf(path).catch(() => undefined);
 }
 
-/** The routes of those paths that lead somewhere. */
+/** Returns the routes of those paths that exist. */
 export async function routesOf(paths: readonly string[]): Promise<Route[]> {
   return (await Promise.all(paths.map(routeOf))).filter((route) => route !== undefined);
 }
 
-/** Each path once, without those that lie in another. */
+/** Removes duplicates, and the paths that lie inside another one. */
 export function outermost(paths: readonly string[]): string[] {
   return [...new Set(paths)].filter((path) => !paths.some((other) => other !== path && isWithin(path, other)));
 }

@@ -11,7 +11,7 @@ import type { ProcessTree } from '@reelhost/session-ops/process/process-tree';
 
 const { info: INFO, channel: CHANNEL } = SANDBOX_FDS;
 
-/** The words before the program. Its arguments are never part of the script's text. */
+/** The command prefix that starts the program. The program's arguments are never part of the script's text. */
 export const PRELUDE: readonly string[] = [
   '/bin/sh',
   '-c',
@@ -28,15 +28,18 @@ export class SandboxStart {
   readonly #folders = new Map<string, number>();
 
   /**
-   * @param measured the mounts in memory
-   * @param listed folders in those mounts
+   * @param measured the in-memory mounts whose size is measured
+   * @param listed the folders in those mounts that are listed later
    */
   constructor(
     private readonly measured: readonly string[],
     private readonly listed: readonly string[],
   ) {}
 
-  /** `onBuilt` is called last before the program starts. It returns false if the program must not start. */
+  /**
+   * Performs the start handshake. `onBuilt` is called just before the program starts, and returns false to prevent
+   * that.
+   */
   attend(info: Duplex, channel: Duplex, tree: ProcessTree, onBuilt: (pid: number) => boolean): void {
     let text = '';
     let isWaiting = false;
@@ -69,12 +72,12 @@ export class SandboxStart {
     }, 0);
   }
 
-  /** A path that leads to one of the listed folders. */
+  /** Returns a path to one of the `listed` folders, which stays valid after the sandbox has ended. */
   pathTo(path: string): string {
     return `/proc/self/fd/${this.#folders.get(path)}`;
   }
 
-  /** The names in one of the listed folders. */
+  /** Returns the names in one of the `listed` folders. */
   namesIn(path: string): string[] {
     try {
       return readdirSync(this.pathTo(path));
@@ -93,7 +96,8 @@ export class SandboxStart {
     try {
       this.#folders.set(path, openSync(`/proc/${pid}/root${path}`, constants.O_RDONLY | constants.O_DIRECTORY));
     } catch {
-      // The sandbox was killed meanwhile, or a setuid bubblewrap keeps its root closed. The folder's own bound remains.
+      // The sandbox was killed, or a setuid bubblewrap denies access to its root. The folder's own size limit still
+      // applies.
     }
   }
 }

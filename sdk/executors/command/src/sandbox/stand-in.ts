@@ -12,7 +12,7 @@ const SET_ID_BITS = 0o6000;
 
 export interface Pruned {
   readonly hasOutputs: boolean;
-  /** The names of what was written besides. */
+  /** The names of what the program has written besides its outputs. */
   readonly ignored: readonly string[];
 }
 
@@ -29,14 +29,14 @@ export async function prune(standIn: string, out: string, scaffold: ReadonlySet<
     if (scaffold.has(Buffer.from(entry.path, 'latin1').toString())) made.push(entry);
   });
   if (broken !== undefined) throw new TaskError('invalid_output', `the outputs are over ${MAX_DEPTH} folders deep`);
-  // Inner ones go first. A folder stays if the program has written into it.
+  // Remove the scaffold, inner entries first. A folder stays if the program has written into it.
   for (const entry of made.reverse()) {
     if (entry.stats.isDirectory()) await rmdir(pathOf(entry)).catch(throwIfDiskError);
     else if (entry.stats.isSymbolicLink() || entry.stats.size === 0) await unlink(pathOf(entry));
   }
   const { outputs, others } = await sortOutputs(standIn, out);
   for (const entry of others) await removeTree(pathOf(entry));
-  // Another user who ran such a file would get the owner's rights.
+  // Clear the setuid and setgid bits, because another user who ran such a file would get the owner's rights.
   for (const entry of outputs)
     if (entry.stats.isFile() && (entry.stats.mode & SET_ID_BITS) !== 0)
       await chmod(pathOf(entry), entry.stats.mode & 0o777);

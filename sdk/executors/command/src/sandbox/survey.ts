@@ -1,4 +1,4 @@
-/** Tells an owner what the configuration does not: what a sandbox shows without a grant, and what it may lack. */
+/** Describes what the configuration does not reveal: what a sandbox shows without a grant, and what it may lack. */
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import { isWithin } from '@reelhost/daemon/internal';
 import { shortList } from '../files/output-rule.js';
@@ -6,7 +6,7 @@ import { SYSTEM } from './profile.js';
 import { outermost, routesOf } from './route.js';
 import type { TaskView } from './task-view.js';
 
-/** Clauses for `doctor`. @param path the value of `PATH` */
+/** Returns clauses for the output of `doctor`. @param path the value of `PATH` */
 export async function surveyOf({ layout, home, inferred, otherFonts }: TaskView, path: string): Promise<string[]> {
   const searched = await routesOf(path.split(':').filter((folder) => isAbsolute(folder)));
   const lists = {

@@ -1,6 +1,7 @@
 /**
- * What every job of a task sees: the system, empty folders in memory, the program, and what the owner has named.
- * It is found anew for each job, because programs are upgraded and links change. A job's values have no say here.
+ * Builds the view that every job of a task has: the system, empty folders in memory, the program, and the paths that
+ * the owner has named. It is rebuilt for each job, because programs are upgraded and links change. A job's values do
+ * not affect it.
  */
 import { dirname, isAbsolute } from 'node:path';
 import { parseArgument } from '@reelhost/daemon/command-task';
@@ -26,12 +27,12 @@ export type SandboxedTask = Pick<CommandTemplate, 'program' | 'templates' | 'wor
   readonly sandbox: TaskSandbox;
 };
 
-/** The options of bubblewrap for an empty, writable and bounded folder. */
+/** Returns bubblewrap's options for an empty, writable folder of limited size. */
 export type MemoryFolder = (path: string) => string[];
 
 export interface TaskView {
   readonly layout: Layout;
-  /** The owner's, without links. */
+  /** The real path of the owner's home folder. */
   readonly home: string;
   /** What is shown for the program and its fonts, although the owner has not named it. */
   readonly inferred: readonly Route[];
@@ -42,7 +43,7 @@ export interface TaskView {
   readonly files: readonly string[];
 }
 
-/** The paths that the task's own settings name. Any may be on a mount that hangs. */
+/** Lists the paths that the task's own settings name. Any of them may be on a hung mount. */
 export function ownersPaths(task: SandboxedTask): string[] {
   return [...grantsOf(task).map(([, path]) => path), ...namedPaths(task)];
 }
@@ -84,9 +85,10 @@ export async function taskView(
   return { layout, home: places.home, inferred, fonts: ungranted, otherFonts: fonts.others, files: single };
 }
 
-/** reelhost's own files and folders, the outer ones first. */
+/** Lists reelhost's own files and folders, which the sandbox hides, outer ones first. */
 export async function hiddenRoutes({ sandbox: { places, secrets } }: SandboxedTask): Promise<Route[]> {
-  // Only what exists can be covered, and an executor or another host may make these while the job runs.
+  // Create these folders now, because only existing paths can be masked, and an executor or another host may create
+  // them while the job runs.
   for (const folder of [lastingSocketFolder(), scratchFolder()])
     if (secrets.includes(folder)) claimPrivateFolder([folder]);
   const routes = await routesOf(
@@ -105,7 +107,7 @@ function grantsOf({ sandbox, workingDir }: SandboxedTask): (readonly [key: strin
   return workingDir === undefined ? read : [...read, ['working_dir', workingDir]];
 }
 
-/** A missing `working_dir` fails later, as it does without a sandbox. */
+/** Resolves and checks a granted path. A missing `working_dir` fails later, as it does without a sandbox. */
 async function grantedRoute(key: string, path: string, places: HostPlaces): Promise<Route | undefined> {
   const route = await (key === 'working_dir' ? strictRouteOf(path) : routeOf(path));
   // The configuration was checked, but a link may have changed since.
@@ -118,7 +120,10 @@ async function grantedRoute(key: string, path: string, places: HostPlaces): Prom
   );
 }
 
-/** The words without a placeholder, also after `--option=`. A relative one counts only from `working_dir`. */
+/**
+ * Lists the command's words that may be paths: those without a placeholder, also after `--option=`. A relative one
+ * counts only if the task has a `working_dir`.
+ */
 function namedPaths({ templates, workingDir }: SandboxedTask): string[] {
   const words = templates.map(parseArgument).filter((parts) => parts.every((part) => typeof part === 'string'));
   return words
@@ -135,7 +140,7 @@ async function realPlaces(places: HostPlaces): Promise<HostPlaces> {
   return Object.fromEntries(await Promise.all(real));
 }
 
-/** A system-wide host keeps its configuration and keys in `/etc`, which is shown. */
+/** Hides a path inside a shown folder. A system-wide host, for example, keeps its configuration and keys in `/etc`. */
 function mask(layout: Layout, { real: path, stats }: Route, memoryFolder: MemoryFolder): void {
   if (layout.mountOf(dirname(path))?.kind !== 'shown' || layout.mountOf(path)?.path === path) return;
   if (stats.isDirectory()) layout.mount({ path, kind: 'memory', words: memoryFolder(path) });

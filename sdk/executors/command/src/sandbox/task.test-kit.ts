@@ -43,7 +43,7 @@ export async function makeDesk() {
     socket: join(root, 'no-broker'),
   };
 
-  /** `sandbox` is false, true or further settings. The result has the handler's `result` or `error`, and the `log`. */
+  /** Runs a job. `sandbox` is false, true or its settings. Returns the handler's `result` or `error`, and the `log`. */
   async function run(command: string[], { sandbox = true, args = {}, flags = [], env = {}, job = {} } = {}) {
     const host = { ...shared, env: { PATH: SYSTEM_PATH, HOME: home, ...env } };
     const confined = sandbox ? ['--sandbox', JSON.stringify({ places: { home }, ...sandbox })] : [];

@@ -1,17 +1,20 @@
-/** Gives a network account its name. The sandbox cannot reach SSSD or LDAP, and LibreOffice fails for a user without one. */
+/**
+ * Adds a network account to the sandbox's `/etc/passwd` and `/etc/group`. The sandbox cannot reach SSSD or LDAP, and
+ * LibreOffice fails for a user without a name.
+ */
 import { execFile } from 'node:child_process';
 import { readFile, realpath } from 'node:fs/promises';
 import { systemProgram } from '@reelhost/daemon/internal';
 
 const LOOKUP_WITHIN_MS = 10_000;
 
-/** What the sandbox has in the place of a file of the host. */
+/** The content that replaces a file of the host inside the sandbox. */
 export interface AccountFile {
   readonly path: string;
   readonly bytes: Uint8Array;
 }
 
-/** Empty for a local account, and for one that the host does not know either. */
+/** Returns the replacement files. There are none for a local account, or for one that the host does not know either. */
 export async function accountFiles(): Promise<AccountFile[]> {
   const files = [withEntry('passwd', String(process.getuid?.())), withEntry('group', String(process.getgid?.()))];
   return (await Promise.all(files)).flat();
@@ -22,7 +25,7 @@ async function withEntry(database: 'passwd' | 'group', id: string): Promise<Acco
   if (local === undefined || local.split('\n').some((line) => line.split(':')[2] === id)) return [];
   const [name, , ...fields] = (await lookUp(database, id)).trim().split(':');
   if (fields[0] !== id) return [];
-  // A directory may also reveal the hash of a password, and the members of a group.
+  // Omit the password hash and the group's members, which a directory service may reveal.
   const entry = [name, 'x', ...(database === 'passwd' ? fields : [id, ''])].join(':');
   return [{ path: await realpath(`/etc/${database}`), bytes: Buffer.from(`${entry}\n${local}`) }];
 }

@@ -8,7 +8,7 @@ import { grantProblem, type HostPlaces, isWithin } from '@reelhost/daemon/intern
 import { SYSTEM } from './profile.js';
 import { type Route, routesOf } from './route.js';
 
-/** Each takes a mount. */
+/** Each font path takes a mount. */
 const MAX_FONT_PATHS = 200;
 const FONT_FILE = /\.(?:[ot]t[fc]|woff2?|pf[ab]|pcf|bdf|conf)$/i;
 const FONT_FOLDER = /\bfonts?\b|\bfontconfig\b/i;
@@ -16,16 +16,16 @@ const NAMED_PATH = /<(?:dir|include)\b[^<>]*>([~/][^<]*)</g;
 
 export interface UserFonts {
   readonly routes: Route[];
-  /** fontconfig would look there too. */
+  /** Other paths that fontconfig would read, but that are not shown as fonts. */
   readonly others: string[];
 }
 
-/** Resolves once the paths have answered. */
+/** Accesses the paths from a shell, and resolves once their mounts have responded. */
 export type Touch = (paths: readonly string[]) => Promise<unknown>;
 
 type Variables = Readonly<Record<string, string>>;
 
-/** Where fontconfig looks first. @param env the variables inside the sandbox */
+/** Lists the user's paths that fontconfig reads first. @param env the variables inside the sandbox */
 export function fontPaths(env: Variables): string[] {
   const home = env['HOME'] || '.';
   return [
@@ -39,7 +39,7 @@ export async function userFonts(env: Variables, places: HostPlaces, touch: Touch
   const mayShow = ({ real }: Route): boolean => grantProblem(real, places) === undefined;
   const routes = (await routesOf(fontPaths(env))).filter(mayShow);
   const others: string[] = [];
-  // The loop also visits what it adds.
+  // The loop also visits the routes that it adds.
   for (const { real, stats } of routes) {
     const leads = await (stats.isDirectory() ? leadsInFolder : leadsInFile)(real, env['HOME'] ?? '');
     if (leads.length > 0) await touch(leads.slice(0, MAX_FONT_PATHS));
@@ -53,7 +53,7 @@ export async function userFonts(env: Variables, places: HostPlaces, touch: Touch
   return { routes, others };
 }
 
-/** The links in a folder, and the paths that its settings name. */
+/** Lists the links in a folder, and the paths that its settings files name. */
 async function leadsInFolder(folder: string, home: string): Promise<string[]> {
   const entries = await readdir(folder, { withFileTypes: true }).catch(() => []);
   const leads = entries.map((entry) => {

@@ -11,23 +11,26 @@ import { type Route, routeOf } from './route.js';
 import { smallestWithin } from './smallest.js';
 import type { MemoryFolder } from './task-view.js';
 
-/** Every job pays for the copies, and each takes a descriptor. */
+/** The copies are limited, because they are made for every job, and each takes a descriptor. */
 const MAX_COPIED_FONTS = 100;
 const MAX_COPIED_FONT_BYTES = 16 * 2 ** 20;
 /** The copies lie in the home, whose size is the job's memory limit. */
 const MAX_SHARE_OF_MEMORY = 1 / 32;
-/** Each takes three of bubblewrap's 9,000 arguments. */
+/** Each rebuilt entry takes three of bubblewrap's 9,000 arguments. */
 const MAX_REBUILT_ENTRIES = 1_000;
 
 /** A file, or a subfolder with too many entries. */
 interface Leaf {
   readonly path: string;
   readonly bytes: number;
-  /** The shown path that it is, or lies in. */
+  /** The shown font path that is, or contains, this leaf. */
   readonly top: string;
 }
 
-/** Call it when all else is in the view, so that it covers no grant or input. @returns the size of the copies */
+/**
+ * Rebuilds the font folders in memory. Call it when all else is in the view, so that it covers no grant or input.
+ * @returns the size of the copies
+ */
 export async function makeFontsWritable(
   view: JobView,
   fonts: readonly Route[],
@@ -54,7 +57,7 @@ export async function makeFontsWritable(
   return addLeaves(view, tree.leaves, Math.min(MAX_COPIED_FONT_BYTES, memoryBytes * MAX_SHARE_OF_MEMORY));
 }
 
-/** Whether it has nothing to do with a grant, an input or a mask, which a second mount of it would not keep. */
+/** Whether a font path is mounted apart from every grant, input and mask. Rebuilding it would otherwise lose those. */
 function isShownAlone(layout: Layout, real: string): boolean {
   const mount = layout.mountOf(real);
   if (mount?.path !== real || mount.kind !== 'shown' || mount.isPinned === true) return false;
@@ -69,7 +72,7 @@ class FontTree {
 
   constructor(private readonly layout: Layout) {}
 
-  /** @returns false if it has too many entries, or cannot be listed */
+  /** Adds a folder with its links. @returns false if the folder has too many entries, or cannot be listed */
   async addFolder(folder: string, top: string): Promise<boolean> {
     const names = await readdir(folder).catch(() => undefined);
     if (names === undefined || names.length > this.#spare) return false;
@@ -86,7 +89,7 @@ class FontTree {
   }
 
   async addSubfolders(): Promise<void> {
-    // The loop also visits what it adds.
+    // The loop also visits the subfolders that it adds.
     for (const each of this.#subfolders) if (!(await this.addFolder(each.path, each.top))) this.leaves.push(each);
   }
 }
@@ -96,9 +99,9 @@ async function entryOf(path: string): Promise<{ path: string; stats: Stats; targ
   return { path, stats, target: stats.isSymbolicLink() ? await readlink(path) : undefined };
 }
 
-async function addLeaves(view: JobView, leaves: readonly Leaf[], room: number): Promise<number> {
+async function addLeaves(view: JobView, leaves: readonly Leaf[], capacity: number): Promise<number> {
   const { layout } = view;
-  const small = new Set(smallestWithin(leaves, room).slice(0, MAX_COPIED_FONTS));
+  const small = new Set(smallestWithin(leaves, capacity).slice(0, MAX_COPIED_FONTS));
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
   const sizes = leaves.map(async (leaf) => {
     const { path, top, bytes } = leaf;

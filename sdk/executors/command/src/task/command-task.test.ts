@@ -95,7 +95,7 @@ test("another user's job cannot loosen the executor's umask", async () => {
 test.each([
   ['fishy', 127],
   ['-S -Z x', 125],
-])('a failure of env %s in the program is no failure of its start', async (words, exitCode) => {
+])('a failure of env %s inside the program does not count as a failed start', async (words, exitCode) => {
   const { error } = await run(`/usr/bin/env ${words}`);
   expect(error.details).toMatchObject({ exitCode });
 });
@@ -160,7 +160,7 @@ test("a queued command has its submitter's variables and none of the host's, and
   await expect(launchOf({ ...task, stdin: STDOUT }, {}, job)).rejects.toMatchObject({ code: 'invalid_args' });
 });
 
-test("a task's job needs its order if its id has the mark, and the variables of the order win", async () => {
+test("a task's job needs its order if its id says that it has one, and the variables of the order win", async () => {
   const { stateDir, terms } = await hostFolders();
   const job = { jobId: '0de50de50de5'.padStart(32, '5'), task: 't', rawArgs: '{}', terms };
   const { task } = readInvocation(['--task', 't', '--', 'true'], host.env);
@@ -230,7 +230,7 @@ test('output that arrives while a job is suspended does not restart its clock', 
   expect((await run('echo late >&2')).seen).toEqual([{ stage: 'paused', held: true }]);
 });
 
-test('output is cut between characters, and output that is no text is marked and never becomes a value', async () => {
+test('output is cut between characters, and output that is not text is marked and never becomes a value', async () => {
   const cut = await run('printf aé', {}, [...NO_FLUSH, '--max-stdout-bytes', '2']);
   expect(cut.result).toEqual({ exitCode: 0, stdout: 'a', stderr: '', stdoutTruncated: true, stdoutBytes: 3 });
   const { terms } = await hostFolders();
@@ -243,7 +243,7 @@ test.each([
   ['was skipped', { skipped: true }],
   ['never ran', { started: false, outcome: async () => ({ state: 'cancelled', error: { type: 'cancelled' } }) }],
   ['is not trusted', { foreign: 'served' }],
-])('the output of a dependency that %s is no value', async (why, fields) => {
+])('the output of a dependency that %s cannot be used as a value', async (why, fields) => {
   const from = { ...dependencyWith({ stdout: '' }), ...fields };
   // The id of a job with a command order ends like this.
   const job = { jobId: '0de50de50de5'.padStart(32, '4'), terms: {} };

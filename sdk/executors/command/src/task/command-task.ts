@@ -1,4 +1,4 @@
-/** A program as a task. A job ends only when the program and everything that it started are gone. */
+/** Runs a program as a task. A job ends only when the program and everything that it started are gone. */
 
 import { basename } from 'node:path';
 import { jobPlaceholdersOf, placeholdersOf } from '@reelhost/daemon/command-task';
@@ -41,7 +41,7 @@ interface JobRun {
   readonly launch: Launch;
 }
 
-/** The jobs of a batch replace files in a granted folder while the sandboxes of the others are built. */
+/** A sandbox may need rebuilding, because other jobs of a batch replace files in a granted folder while it is built. */
 const MAX_SANDBOX_BUILDS = 20;
 
 const START_PROBLEMS: Readonly<Record<string, string>> = {
@@ -54,7 +54,7 @@ export function commandTask(task: CommandTask, host: TaskHost): TaskDefinition {
   const placeholders = placeholdersOf(task.templates);
   const ofJob = jobPlaceholdersOf([...task.templates, ...(task.outputs ?? []), ...Object.values(task.variables)]);
   const demands = (ofJob.length > 0 || task.stdin !== undefined) && { demands: demandsOf(ofJob, task.stdin) };
-  // A program finds these files by itself, so they need no placeholder.
+  // Inputs need no placeholder, because a program can find these files by itself.
   const inputs = task.inputs.length === 0 ? [] : ['file', ...task.inputs];
   const scripts = new ScriptPool();
   return {
@@ -69,7 +69,8 @@ export function commandTask(task: CommandTask, host: TaskHost): TaskDefinition {
       ...(task.sandbox !== undefined && { isSandboxed: true }),
     },
     handler(args, job) {
-      // Only a ReelBolt gateway has a say in task keys, and its work always arrives in a session.
+      // Reject sessions, because only a ReelBolt gateway can choose a task key, and its work always arrives in a
+      // session.
       if (job.sessionId !== undefined) {
         throw new TaskError('unsupported_op', 'a command task does not run in a session', { final: true });
       }
@@ -96,7 +97,7 @@ async function runJob(
   const launch = await launchOf(task, host.env, job);
   const run = { task, host, scripts, capture, launch };
   if (task.sandbox === undefined) return runLaunched(run, undefined);
-  // Imported on use: each job forks this process, in a time that grows with its memory.
+  // Import the sandbox on use, because each job forks this process, which is slower with more memory.
   const { JobSandbox } = await import('../sandbox/job-sandbox.js');
   const limits = task.limits ?? host.resources.bounds;
   const confined = { ...task, sandbox: task.sandbox };
@@ -154,7 +155,7 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
   await capture.flush(true);
   const tails = capture.tails();
   const hint = await sandbox?.hintFor([...launch.argv, tails['stdout'], tails['stderr']].join('\n'));
-  // Unlike a warning, this reaches neither the job's output nor its sender.
+  // Log the hint as info, which, unlike a warning, reaches neither the job's output nor its sender.
   if (hint !== undefined) job.log.info(hint);
   const where = sandbox === undefined ? '' : ` (${sandbox.describe(String(tails['stderr']))})`;
   const advice = await slashAdvice(launch.files.out?.path, job.signal);
@@ -167,7 +168,11 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
   );
 }
 
-/** @returns warnings about what stays in the sandbox @throws TaskError */
+/**
+ * Delivers the sandbox's outputs.
+ * @returns warnings, for example about files that were not kept
+ * @throws TaskError
+ */
 async function deliver(sandbox: JobSandbox, { launch, capture: { job } }: JobRun): Promise<string[]> {
   const { checkLeftovers } = await import('../files/output-rule.js');
   // A command without the placeholder cannot write to `out`, but the job's submitter expects its result there.

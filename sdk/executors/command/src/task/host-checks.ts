@@ -1,4 +1,4 @@
-/** What `reelhost doctor` says about a sandboxed task. It builds the task's real sandbox, but does not start its program. */
+/** Checks a sandboxed task for `reelhost doctor`. It builds the task's real sandbox, but does not start its program. */
 import { type CheckResult, fail, pass } from '@reelhost/daemon/host-check';
 import { runScript } from '@reelhost/daemon/internal';
 import { runChild } from '@reelhost/session-ops/process/child';
@@ -11,7 +11,9 @@ import { readInvocation } from './options.js';
 const CODE = 'task_sandbox';
 const TIMEOUT_MS = 20_000;
 
-/** `argv`, `env` and `cwd` are those of the task's executor. Undefined for a task without a sandbox, or with wrong flags. */
+/**
+ * `argv`, `env` and `cwd` are those of the task's executor. Returns undefined if it has no sandbox, or invalid flags.
+ */
 export async function checkSandbox(
   argv: readonly string[],
   env: Readonly<Record<string, string>>,
@@ -26,7 +28,7 @@ export async function checkSandbox(
   let sandbox: JobSandbox | undefined;
   let signal: AbortSignal | undefined;
   try {
-    // This probe has a longer limit of its own, and its answer is remembered for the build.
+    // Probe bubblewrap before the timeout starts, because the probe has a longer limit, and its result is cached.
     await findMechanism(env, task.limits.tasks);
     signal = AbortSignal.timeout(TIMEOUT_MS);
     const job = { jobId: '', task: name, signal };

@@ -19,7 +19,7 @@ import type { JobSandbox } from '../sandbox/job-sandbox.js';
 
 export interface TaskHost extends CommandHost {
   readonly resources: ResourceWatch;
-  /** The broker's. Default: that of the SDK. */
+  /** The path of the broker's socket. If undefined, the SDK's default applies. */
   readonly socket: string | undefined;
 }
 
@@ -29,10 +29,10 @@ export interface Confinement {
 }
 
 const FIRST_WORDS = 1_000;
-/** The kernel ends the program first when memory runs out. */
+/** The `oom_score_adj` with which the kernel kills the program first when memory runs out. */
 const EXPENDABLE = 1_000;
 
-/** As {@link runProgram}. @throws TaskError `memory_limit`, `process_limit`, `sandbox_unavailable` */
+/** Like {@link runProgram}, within limits. @throws TaskError `memory_limit`, `process_limit`, `sandbox_unavailable` */
 export async function runLimited(
   host: TaskHost,
   job: TaskContext,
@@ -62,11 +62,12 @@ export async function runLimited(
     if (firstWords.length < FIRST_WORDS) firstWords += chunk.toString('utf8', 0, FIRST_WORDS);
     if (sandbox?.isBuilt !== false) readers.onStderr(chunk);
   };
-  // Through /dev/stdin a program could write to the stored file, so a confined one gets a copy.
+  // A sandboxed program gets a copy of its input, because it could write to the stored file through /dev/stdin.
   const stdin = sandbox !== undefined && typeof launch.stdin === 'string' ? bytesOf(launch.stdin) : launch.stdin;
   const outcome = await runProgram(host, job, progress, { ...launch, stdin }, { ...readers, onStderr }, enclosure);
   if (breach !== undefined && !job.signal.aborted) throw breach;
-  // The job counts as interrupted, so nothing else would say why its program could not save.
+  // Log the violation, because the job counts as interrupted, and nothing else would say why its program could not
+  // save.
   if (breach !== undefined && job.reason === 'stopping') job.log.warn(breach.message);
   if (!job.signal.aborted && !(outcome.kind === 'not_started' && outcome.code === 'E2BIG'))
     sandbox?.requireBuilt(outcome.kind === 'not_started' ? outcome.message : firstWords);
@@ -75,7 +76,8 @@ export async function runLimited(
 
 function inside(sandbox: JobSandbox, priority: Priority | 'normal'): Enclosure {
   return {
-    // The sandbox has a session of its own. Its processes may exist before this one could change their score.
+    // Lower the priority of the sandbox's own session. Set the OOM score at the start, because the sandbox's processes
+    // may exist before this process could change it.
     wrap: (command) => ({
       ...sandbox.wrap(command, (pid) => yieldSessions([pid], priority)),
       ...(priority !== 'normal' && { oomScore: EXPENDABLE }),
@@ -84,7 +86,7 @@ function inside(sandbox: JobSandbox, priority: Priority | 'normal'): Enclosure {
   };
 }
 
-/** Takes bubblewrap out of an outcome. Like a shell, it reports the signal N as the exit code 128 + N. */
+/** Converts bubblewrap's outcome into the program's. Like a shell, bubblewrap reports signal N as exit code 128 + N. */
 function asOfProgram({ killed = [], ...outcome }: Ended): Ended {
   const [signal = null] =
     Object.entries(constants.signals).find(([, number]) => number === outcome.exitCode - 128) ?? [];

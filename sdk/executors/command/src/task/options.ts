@@ -1,4 +1,4 @@
-/** The command line of the command executor. `reelhost up` builds it from a `[[task]]` block. */
+/** Reads the command line of the command executor. `reelhost up` builds it from a `[[task]]` block. */
 import { homedir } from 'node:os';
 import { isAbsolute, resolve } from 'node:path';
 import { commandTaskProblem, placeholdersOf } from '@reelhost/daemon/command-task';
@@ -26,13 +26,13 @@ import { type Negatives, parseValues, type Values } from '../program/arguments.j
 import { limitsOf } from '../program/job-limits.js';
 import type { CommandTask } from './command-task.js';
 
-/** Fits into a result even if JSON escapes every byte. */
+/** This much output fits into a result even if JSON escapes every byte. */
 const MAX_STDOUT_BYTES = 524_288;
 
 /** The longest timeout of a job: 100 years. */
 const MAX_TIMEOUT_SEC = 3_153_600_000;
 
-/** The most that Linux allows. */
+/** The maximum number of processes that Linux allows. */
 const MAX_PROCESSES = 4_194_304;
 
 export const REPLACE_OPTION = {
@@ -113,7 +113,7 @@ export function readInvocation(
   );
   if (typeof options === 'string') return 'help';
   const { task: name = '', defaults, 'timeout-sec': timeoutSec, 'working-dir': folder } = options;
-  // Each of its jobs brings a command.
+  // The task for queued commands has no command of its own, because each of its jobs brings one.
   const isOrdered = isCommandTask(name) && command.length === 0;
   const problem = isOrdered ? undefined : commandTaskProblem(name, command, options.outputs);
   if (problem !== undefined) throw new UsageError(`the task's ${problem.key} ${problem.message}`);
@@ -173,7 +173,7 @@ function readOutputs(json: string): string[] {
   throw new UsageError('must be an array of paths, such as ["{name}.txt"]');
 }
 
-/** `up` adds `places`. */
+/** Reads the value of `--sandbox`, to which `up` adds `places`. */
 function readSandbox(json: string): Pick<TaskSandbox, 'read' | 'variables'> & Partial<TaskSandbox> {
   const isObject = json.trimStart().startsWith('{');
   const { read = [], variables = [], places, ...unknown } = isObject ? JSON.parse(json) : {};

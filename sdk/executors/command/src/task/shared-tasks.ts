@@ -1,4 +1,6 @@
-/** Starts and stops tasks as `reelhost up` orders, until a stop signal. A task that cannot be served ends alone. */
+/**
+ * Starts and stops tasks as `reelhost up` requests, until a stop signal. A task that fails does not stop the others.
+ */
 import type { Logger } from '@reelhost/daemon';
 import { ExitCode } from '@reelhost/daemon/exit-codes';
 import type { TaskNews, TaskOrder, TaskStart } from '@reelhost/daemon/internal';
@@ -31,15 +33,16 @@ export async function serveShared(log: Logger): Promise<void> {
   process.on('message', (order: TaskOrder) => {
     const { part } = order;
     if (order.type === 'stop') served.get(part)?.stop();
-    else if (!isClosing) void serve(order).then((exitCode) => tell({ type: 'ended', part, exitCode }));
+    else if (!isClosing) void serve(order).then((exitCode) => notifySupervisor({ type: 'ended', part, exitCode }));
   });
   let endSignals = (): void => {};
   await new Promise<void>((resolve) => {
     endSignals = onStopSignal(() => {
       isClosing = true;
-      // `up` stops a task by message. When `up` is gone, standard input ends, and this process signals itself.
+      // A signal that arrives while standard input is open comes from outside the host. `up` stops a task by message,
+      // and when `up` is gone, standard input ends and this process signals itself.
       tasks.isShuttingDown ||= process.stdin.readable;
-      tell({ type: 'closing' });
+      notifySupervisor({ type: 'closing' });
       for (const task of served.values()) task.stop();
       resolve();
     });
@@ -50,20 +53,20 @@ export async function serveShared(log: Logger): Promise<void> {
 }
 
 /**
- * Only for reading the flags: the next task may have another directory.
- * @returns its real path, or `cwd` if it is missing
+ * Changes into a task's directory, only for reading its flags, because the next task may have another one.
+ * @returns the directory's real path, or `cwd` if it is missing
  */
 function enter(cwd: string | undefined): string | undefined {
   try {
     if (cwd !== undefined) process.chdir(cwd);
     return process.cwd();
   } catch {
-    // A host that was started on demand may have none.
+    // A host that was started on demand may have no working directory.
     return cwd;
   }
 }
 
-function tell(news: TaskNews): void {
-  // If it fails, `up` is gone, and a stop signal follows.
+function notifySupervisor(news: TaskNews): void {
+  // If sending fails, `up` is gone, and a stop signal follows.
   if (process.connected) process.send?.(news, () => undefined);
 }

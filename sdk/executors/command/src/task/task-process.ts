@@ -1,4 +1,7 @@
-/** Serves tasks. Each has its own connection, environment and priority; they share the guard and the watch of the gate. */
+/**
+ * Serves several tasks in one process. Each has its own connection, environment and priority. They share the guard, and
+ * the watch for pauses of the host.
+ */
 import { setMaxListeners } from 'node:events';
 import type { Logger } from '@reelhost/daemon';
 import { programProblem, runScript, TASK_STOP_SIGNALS } from '@reelhost/daemon/internal';
@@ -14,14 +17,14 @@ import { commandTask } from './command-task.js';
 import type { TaskHost } from './limited-run.js';
 import type { Invocation } from './options.js';
 
-/** Meant for the executor alone: the program may itself be `reelhost`, or use an SDK. */
+/** Variables that the program must not inherit, because it may itself be `reelhost`, or use an SDK. */
 const OWN_VARIABLES = /^REELHOST_(?:PARENT_PIPE|EXECUTOR_NAME|LOG_FORMAT|STOP_GRACE_MS|UP_STOP_SIGNAL)$/;
 const MAX_RUNTIME_ID_BYTES = 120;
 
 export interface ServedTask {
   /** Rejects when the broker refuses the task for good. */
   readonly finished: Promise<void>;
-  /** A second call ends the grace of running jobs. */
+  /** Stops the task. A second call ends the grace period of running jobs. */
   stop(): void;
 }
 
@@ -34,7 +37,7 @@ export class TaskProcess {
   readonly #pipes = new PipePool();
   readonly #resources = new ResourceWatch(resourceBounds());
   readonly #software = `reelhost-executor-command/${ownVersion(import.meta.url)}`;
-  /** By state directory. */
+  /** The `WorkHold` of each state directory. */
   readonly #holds = new Map<string | undefined, { readonly hold: WorkHold; close(): void }>();
 
   constructor(log: Logger) {
@@ -47,9 +50,10 @@ export class TaskProcess {
     const env = Object.fromEntries(
       Object.entries(variables).flatMap(([key, value = '']) => (OWN_VARIABLES.test(key) ? [] : [[key, value]])),
     );
-    // It is served all the same: the program may be installed later, or lie on a disk that is not mounted yet.
+    // A missing program only causes a warning, because it may be installed later, or lie on a disk that is not mounted
+    // yet.
     const check = new AbortController();
-    // The script goes first, because a place may be on a hung mount.
+    // Search in a shell first, because a path may be on a hung mount.
     if (task.program !== '')
       runScript(
         'cd "$1" && PATH=$2 command -v -- "$3"',
@@ -61,7 +65,7 @@ export class TaskProcess {
         .catch(() => undefined);
     const signal = TASK_STOP_SIGNALS.find((each) => each === variables['REELHOST_UP_STOP_SIGNAL']);
     const stopping = new AbortController();
-    // Each job may listen.
+    // Every running job may listen to this signal.
     setMaxListeners(0, stopping.signal);
     const host: TaskHost = {
       env,
@@ -83,7 +87,7 @@ export class TaskProcess {
       stopGraceMs: /^\d{1,9}$/.test(grace) ? Number(grace) : undefined,
       maxConcurrency: options.concurrency,
       software: this.#software,
-      // capture.ts writes the files itself.
+      // capture.ts writes the job's output files itself.
       keepOutput: false,
       onEvent: eventsTo(log),
       tasks: { [name]: commandTask(task, host) },
@@ -101,7 +105,7 @@ export class TaskProcess {
     return { finished, stop };
   }
 
-  /** Ends whatever the tasks have left. */
+  /** Stops watching for pauses, and stops the guard, which kills any processes that the tasks have left. */
   async close(): Promise<void> {
     for (const { close } of this.#holds.values()) close();
     await this.#guardian.stop();

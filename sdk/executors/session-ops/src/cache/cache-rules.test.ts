@@ -53,7 +53,7 @@ describe('content that contradicts its ETag', () => {
     ['MD5 in base64', base64('md5')],
     ['SHA-256 in base64', base64('sha256')],
     ['SHA-256 with its name', `sha256:${digestOf(A)}`],
-  ])('is not kept, so a rerun heals damage in transit (%s)', async (_name, digest) => {
+  ])('is not cached, so a rerun corrects damage in transit (%s)', async (_name, digest) => {
     const etag = `"${digest}"`;
     kit.put('/a', B, { etag });
     await kit.stage('/a');
@@ -78,7 +78,7 @@ describe('content that contradicts its ETag', () => {
     await expectStaged('/a', B);
   });
 
-  it('does not keep the healed object out of a full cache', async () => {
+  it('does not prevent a later, correct download from entering a full cache', async () => {
     kit.limitBytes = 15_000;
     kit.put('/a', B, { etag: `"${digestOf(A, 'md5')}"` });
     await kit.stage('/a');

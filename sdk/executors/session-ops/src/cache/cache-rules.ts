@@ -1,14 +1,14 @@
 /**
- * Decides which URLs name the same object, and which answers may be kept. Neither grants anything: each use needs the
- * store's answer to the job's own request. But an ETag is unique only within one resource, so two URLs share an entry
- * only if they differ in nothing but their signature, or if the ETag is unique across resources.
+ * Decides which URLs name the same object, and which answers may be kept. Neither decision grants access, because each
+ * use needs the store's answer to the job's own request. But an ETag is unique only within one resource, so two URLs
+ * share an entry only if they differ in nothing but their signature, or if the ETag is unique across resources.
  */
 import { createHash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 
 /** Parameters that sign a URL or limit its life: S3, Google Cloud Storage, CloudFront and our gateway. */
 const SIGNING = /^(?:x-(?:amz|goog)-(?:date|expires|signature|security-token)|expires|signature|sig)$/i;
-/** The same of Azure, whose short names count only together. */
+/** Azure's signing parameters. Their names are short, so they count only in a URL that has `sig` and `sv`. */
 const AZURE_SIGNING = /^(?:st|se|skt|ske)$/;
 const CREDENTIAL = /^x-(?:amz|goog)-credential$/i;
 const ACCESS_KEY = /^(?:x-amz-credential|awsaccesskeyid)=/i;
@@ -17,21 +17,23 @@ const SESSION_TOKEN = /^x-amz-security-token=./i;
 const ENGINE_UPLOAD = /\/projects\/[^/]{1,3000}\/sources\/[^/]{1,3000}\/[0-9a-f-]{36}$/;
 
 const STRONG_ETAG = /^"[\x21\x23-\x7e]{1,200}"$/;
-/** A digest, S3's digest of the parts of an upload, or as many random bits. */
+/** Matches an ETag that is a digest, S3's digest of a multipart upload, or as many random bits. */
 const UNIQUE_ETAG = /^"[0-9a-f]{32,128}(?:-\d{1,5})?"$/i;
 /** The form of an MD5 or a SHA-256, in hex or base64. Container registries put the algorithm first. */
 const DIGEST_ETAG = /^"(?:(?:md5|sha-?256)[:=-])?(?:([0-9a-f]{32}|[0-9a-f]{64})|([\w+/-]{22}==|[\w+/-]{43}=))"$/i;
-/** The second of the last write, and the size. Apache's ends with a longer number, a time in microseconds. */
+/**
+ * Matches nginx's ETag: the second of the last write, and the size. Apache's ends with a longer time in microseconds.
+ */
 const NGINX_ETAG = /^"([0-9a-f]{1,9})-[0-9a-f]{1,10}"$/;
 /** Nix, npm and zip files give every version of a file one fixed, earlier time. */
 const EARLIEST_REAL_MTIME_MS = Date.UTC(2001, 0, 1);
 
-/** Names are 64 hex digits, from which neither path nor query can be read. */
+/** The cache's names for an object. Each has 64 hex digits, from which neither path nor query can be read. */
 export interface SourceKey {
   readonly name: string;
   /** The name that all temporary S3 credentials share, for an ETag that {@link isUniqueEtag}. */
   readonly sharedName: string | undefined;
-  /** Several paths share it. Then the ETag must be a digest of the content, which is unique across resources. */
+  /** True if several paths share the name. The ETag must then be a content digest, which is unique across resources. */
   readonly isByContent: boolean;
   /** Equal for objects whose ETags are made in the same way: the uploads to one bucket, or else one object. */
   readonly group: string;
@@ -41,13 +43,14 @@ export interface SourceKey {
 export function sourceKey(url: URL, sha256: string | undefined): SourceKey {
   const isAzure = url.searchParams.has('sig') && url.searchParams.has('sv');
   const isCloudFront = url.searchParams.has('Key-Pair-Id') && url.searchParams.has('Signature');
-  // As written, because decoding would make different bytes equal.
+  // Compare the parameters as written, because decoding would make different bytes equal.
   const pairs = url.search.slice(1).split('&');
   const selectors = pairs.flatMap((pair) => {
     const [name = ''] = pair.split('=', 1);
     if (pair === '' || SIGNING.test(name)) return [];
     if ((isAzure && AZURE_SIGNING.test(name)) || (isCloudFront && name === 'Policy')) return [];
-    // Some stores resolve a bucket's name per access key. The rest of a credential changes daily.
+    // Keep only a credential's access key, because some stores resolve bucket names per key, and the rest changes
+    // daily.
     return CREDENTIAL.test(name) ? pair.split(/%2F|\//i, 1) : [pair];
   });
   const upload = sha256 === undefined ? null : ENGINE_UPLOAD.exec(url.pathname);
@@ -72,10 +75,10 @@ export function isUniqueEtag(etag: string): boolean {
   return UNIQUE_ETAG.test(etag);
 }
 
-/** The ETag under which the body of a 200 may be kept, if any. */
+/** Returns the ETag under which the body of a 200 may be cached, if any. */
 export function keepableEtag(headers: IncomingHttpHeaders): string | undefined {
   const { etag = '', vary = '', 'content-encoding': encoding = 'identity' } = headers;
-  // Otherwise a cut body looks whole.
+  // Require a length or chunks, because otherwise a truncated body looks complete.
   const hasEnd = headers['content-length'] !== undefined || /chunked$/i.test(headers['transfer-encoding'] ?? '');
   const isPlain = encoding.toLowerCase() === 'identity' && !vary.includes('*');
   const isKeepable = STRONG_ETAG.test(etag) && hasEnd && isPlain && !forbidsKeeping(headers);
@@ -87,8 +90,9 @@ export function forbidsKeeping(headers: IncomingHttpHeaders): boolean {
 }
 
 /**
- * An ETag that is made from the modification time misses another write with that time. So the time must be real, and
- * a second must have passed on the store's clock (RFC 9110, 8.8.2.2) when the body was sent, `ageMs` before `headers`.
+ * Whether the object may have changed without a new ETag. An ETag that is made from the modification time misses
+ * another write with that time. So the time must be real, and a second must have passed on the store's clock (RFC 9110,
+ * 8.8.2.2) when the body was sent, `ageMs` before `headers`.
  */
 export function mayChangeUnseen(etag: string, headers: IncomingHttpHeaders, ageMs: number): boolean {
   if (isUniqueEtag(etag)) return false;
@@ -99,7 +103,9 @@ export function mayChangeUnseen(etag: string, headers: IncomingHttpHeaders, ageM
   );
 }
 
-/** The MD5, or the SHA-256 or its first half, that the ETag claims for the content. In lower case. */
+/**
+ * Returns the digest that the ETag claims for the content, in lower case: an MD5, a SHA-256 or the first half of one.
+ */
 export function claimedDigest(etag: string, headers: IncomingHttpHeaders): string | undefined {
   // With a key of KMS or of the customer, S3's ETag only looks like an MD5.
   const isEncrypted =
@@ -109,7 +115,9 @@ export function claimedDigest(etag: string, headers: IncomingHttpHeaders): strin
   return base64 === undefined ? hex?.toLowerCase() : Buffer.from(base64, 'base64').toString('hex');
 }
 
-/** Compares content with a {@link claimedDigest}. It computes an MD5 only if that can decide. */
+/**
+ * Compares content with a {@link claimedDigest}. It computes an MD5 only if the SHA-256 may not settle the comparison.
+ */
 export class DigestCheck {
   readonly #md5;
 

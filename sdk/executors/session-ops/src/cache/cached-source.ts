@@ -12,7 +12,9 @@ import { type DigestCheck, mayChangeUnseen } from './cache-rules.js';
 import { contentPathOf, publishContent, tryLink, type VerifiedContent } from './entry-content.js';
 import { readTrailer, type SourceFacts, TRAILER_BYTES, writeTrailer } from './entry-trailer.js';
 
-/** The op flushes the copy in the end. Flushing on the way lets the disk work during the copy, not after it. */
+/**
+ * How often a copy is flushed. The op flushes it at the end anyway, but earlier flushes let the disk work meanwhile.
+ */
 const BLOCKS_PER_FLUSH = 16;
 /** An entry's file is created a moment after the store has answered. */
 const CREATION_DELAY_MS = 2_000;
@@ -26,9 +28,9 @@ export class CachedSource {
   private constructor(
     private readonly path: string,
     private readonly file: FileHandle,
-    /** Of `file`, which has the content. */
+    /** The stats of `file`, which holds the content. */
     private readonly stats: Stats,
-    /** Of the file that has the trailer. */
+    /** The inode of the file that holds the trailer. */
     private readonly inode: number,
     readonly facts: SourceFacts,
   ) {}
@@ -42,7 +44,8 @@ export class CachedSource {
       const { size, ino } = stats;
       const trailer = Buffer.alloc(TRAILER_BYTES);
       await file.read(trailer, 0, TRAILER_BYTES, Math.max(0, size - TRAILER_BYTES));
-      // A first pin renames a new file over the entry, then truncates this one. So these bytes may not be the trailer.
+      // Reopen the entry if it was replaced. Its first pin renames a new file over it and then truncates the old one,
+      // so these bytes may not be the trailer.
       if (inodeOf(path) !== ino) {
         await file.close();
         return await CachedSource.open(path);
@@ -96,7 +99,10 @@ export class CachedSource {
     }
   }
 
-  /** A reflink is made by name, and a first pin may give that name to the trailer meanwhile. */
+  /**
+   * Makes a reflink, and retries if needed. A reflink is made by path, and a first pin may move the trailer to that
+   * path.
+   */
   async #clone(target: Pick<TargetFile, 'clone'>): Promise<(IncomingFile & Pick<OutgoingFile, 'read'>) | undefined> {
     const from = this.#contentPath();
     if (from === undefined) return undefined;
@@ -107,7 +113,7 @@ export class CachedSource {
   }
 
   /**
-   * Like `copyTo`, but it writes no content, and reads it only if it is not in `verified`.
+   * Like `copyTo`, but links the content instead of writing it, and reads it only if it is not in `verified`.
    * @returns false if it cannot be linked; a copy may still work
    */
   async pinTo(
@@ -127,11 +133,11 @@ export class CachedSource {
     return true;
   }
 
-  /** Each step leaves a whole entry. */
+  /** Moves the trailer into a file of its own (entry-content.ts). A crash after any step leaves a valid entry. */
   async #detachTrailer(pinPath: string): Promise<void> {
     const trailerPath = `${pinPath}.trailer`;
     await writeFile(trailerPath, writeTrailer(basename(this.path), this.facts), { mode: 0o600, flush: true });
-    // Unless it was evicted or replaced meanwhile, or another job has come this far.
+    // Skip this if the entry was evicted or replaced meanwhile, or another job has already detached its trailer.
     if (inodeOf(this.path) === this.stats.ino) {
       publishContent(pinPath, this.path);
       renameSync(trailerPath, this.path);
@@ -141,13 +147,13 @@ export class CachedSource {
     if (lstatSync(pinPath).size > this.facts.bytes) truncateSync(pinPath, this.facts.bytes);
   }
 
-  /** Leaves a newer entry of the same name alone. */
+  /** Removes this entry, but not a newer one of the same name. */
   remove(): void {
     try {
       if (inodeOf(this.path) === this.inode) rmSync(this.path);
       if (inodeOf(contentPathOf(this.path)) === this.stats.ino) rmSync(contentPathOf(this.path));
     } catch {
-      // The next use checks it again.
+      // An entry that remains is checked again at its next use.
     }
   }
 
@@ -155,12 +161,15 @@ export class CachedSource {
     return this.file.close().catch(() => undefined);
   }
 
-  /** Undefined once it was evicted or replaced. */
+  /** Returns the current path of the content, or undefined once the entry was evicted or replaced. */
   #contentPath(): string | undefined {
     return [contentPathOf(this.path), this.path].find((path) => inodeOf(path) === this.stats.ino);
   }
 
-  /** @throws DamagedEntry unless the checksum and `check` agree */
+  /**
+   * Reads and verifies the content, and writes it to `to` if that is given.
+   * @throws DamagedEntry unless the checksum and `check` agree
+   */
   async #pass(
     from: Pick<OutgoingFile, 'read'>,
     to: IncomingFile | undefined,
@@ -197,7 +206,9 @@ export class CachedSource {
   }
 }
 
-/** Makes an entry the last to be evicted. The kernel's own stamps are too coarse to order quick uses. */
+/**
+ * Makes an entry the last to be evicted. The kernel's own timestamps are too coarse to order uses in quick succession.
+ */
 export async function markUsed(path: string): Promise<void> {
   const nowSec = Date.now() / 1_000;
   await lutimes(path, nowSec, nowSec).catch(() => undefined);

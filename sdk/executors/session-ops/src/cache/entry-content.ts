@@ -1,12 +1,12 @@
 /**
- * A program must not see an entry's trailer. So the content of an entry that is pinned moves to a file of its own, and
- * the entry's name keeps only the trailer. That file is never written again, and its modification time stays.
+ * Keeps the content of a pinned entry in a file of its own, because a program must not see the entry's trailer. The
+ * entry's name then holds only the trailer. The content file is never written again, and keeps its modification time.
  */
 import { linkSync, renameSync, rmSync, type Stats } from 'node:fs';
 import { SOURCE_CONTENT } from '@reelhost/daemon/internal';
 import type { SourceFacts } from './entry-trailer.js';
 
-/** A smaller source is copied: that is as fast, and checks it at each use. */
+/** A smaller source is copied instead of pinned, which is as fast, and verifies it at each use. */
 export const MIN_PINNED_BYTES = 1024 ** 2;
 const MAX_VERIFIED = 10_000;
 
@@ -19,11 +19,11 @@ export function publishContent(pinPath: string, entryPath: string): void {
   const temporary = `${pinPath}.content`;
   linkSync(pinPath, temporary);
   renameSync(temporary, contentPathOf(entryPath));
-  // Between two names of one file, a rename does nothing.
+  // The temporary name remains if both names were links to one file, because such a rename does nothing.
   rmSync(temporary, { force: true });
 }
 
-/** False across mounts, and on a file system without hard links. */
+/** Makes a hard link. Returns false if that fails, as it does across mounts or on a file system without hard links. */
 export function tryLink(from: string, to: string): boolean {
   try {
     linkSync(from, to);
@@ -37,7 +37,7 @@ export function tryLink(from: string, to: string): boolean {
 export class VerifiedContent {
   readonly #keys = new Set<string>();
 
-  /** `withEtag`: the content was also compared with the digest that its ETag claims. */
+  /** Records a verified file. `withEtag` says that it was also compared with the digest that its ETag claims. */
   add(stats: Stats, facts: SourceFacts, withEtag = false): void {
     if (this.#keys.size >= MAX_VERIFIED) this.#keys.clear();
     this.#keys.add(keyOf(stats, facts, withEtag));

@@ -1,7 +1,7 @@
 /**
- * An entry is the object's bytes followed by a trailer. So one rename publishes both, and a reflink can share the
- * blocks. Nothing is flushed: the trailer has a checksum that covers the entry's name, and one for the bytes. An entry
- * that has been pinned keeps its bytes apart, see entry-content.ts.
+ * Reads and writes the trailer of a cache entry. An entry is the object's bytes followed by a trailer. So one rename
+ * publishes both, and a reflink can share the blocks. Nothing is flushed: the trailer has a checksum that covers the
+ * entry's name, and one for the bytes. An entry that has been pinned keeps its bytes apart, see entry-content.ts.
  */
 import { createHash } from 'node:crypto';
 
@@ -12,9 +12,12 @@ export interface SourceFacts {
   readonly etag: string;
   readonly bytes: number;
   readonly sha256: string;
-  /** It only has to find damage, and SHA-256 would take longer than the copy. */
+  /** A checksum of the content. It only has to detect damage, and SHA-256 would take longer than the copy. */
   readonly crc32: number;
-  /** The ETag passed the rules for times and digests when it was kept. Otherwise, as in 0.3.0, each use checks them. */
+  /**
+   * Set if the ETag passed the rules for times and digests when it was cached. If not, as in 0.3.0, each use checks
+   * them.
+   */
   readonly isValidated?: true;
 }
 
@@ -24,7 +27,7 @@ export function writeTrailer(name: string, facts: SourceFacts): Buffer {
   return Buffer.concat([text, checksum(name, text)]);
 }
 
-/** Undefined if it is damaged, of another entry or of another format. */
+/** Returns undefined if the trailer is damaged, belongs to another entry, or has another format. */
 export function readTrailer(name: string, trailer: Buffer): SourceFacts | undefined {
   const text = trailer.subarray(0, -CHECKSUM_BYTES);
   const isWhole = checksum(name, text).equals(trailer.subarray(-CHECKSUM_BYTES));

@@ -144,7 +144,7 @@ describe.each([
     expect(kit.files()).toHaveLength(2);
   });
 
-  test('a pin needs no room and keeps its own, and an entry without one is evicted for its copy', async () => {
+  test('a pin needs no extra space and keeps its content, and an unpinned entry is evicted for its copy', async () => {
     const body = Buffer.alloc(20 * MIB + 1, randomBytes(1_009));
     const [whole, pinning] = [{ sha256: digestOf(body) }, { services: { canPin: () => true } }];
     kit.put('/a', body);

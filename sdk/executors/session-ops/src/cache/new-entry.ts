@@ -1,9 +1,9 @@
 /**
  * Writes an entry from the bytes of a download as they arrive, never from the session's file. Its unfinished file also
- * tells other jobs that the object is on its way. After any failure it gives up, and the download goes on alone.
+ * tells other jobs that the object is on its way. After any failure it gives up, and the download continues without it.
  *
- * If the download goes into a pin, that file becomes the entry's content. The unfinished file then stays sparse, and has
- * the count of bytes in the place of its trailer.
+ * If the download goes into a pin, that file becomes the entry's content. The unfinished file then stays sparse, and
+ * holds the count of received bytes where its trailer would be.
  */
 import { closeSync, fstatSync, lstatSync, openSync, readSync, renameSync, rmSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -23,16 +23,19 @@ export interface EntryPlan {
   readonly check: DigestCheck | undefined;
   /** False if the ETag claims a digest that `check` does not compare. */
   readonly isValidated: boolean;
-  /** `check` runs to the end even if the entry is given up, because only a pass ends the doubt. */
+  /**
+   * True if such an ETag has contradicted its content before. `check` then runs to the end even if the entry is
+   * abandoned, because only a passed check clears that doubt.
+   */
   readonly isDoubted: boolean;
   readonly verified: VerifiedContent;
   onChecked(hasPassed: boolean): void;
-  /** Makes room for a file of this length, which it has already. False if there is none. */
+  /** Makes space for the unfinished file, which already has this length. Returns false if it does not fit. */
   admit(bytes: number): boolean;
   onFailure(error: unknown): void;
 }
 
-/** A body of unknown length makes room each time it has grown by this much. */
+/** A body of unknown length requests more space each time it has grown by this much. */
 const STEP_BYTES = 4 * 1024 ** 2;
 
 export class NewEntry {
@@ -58,7 +61,10 @@ export class NewEntry {
     return entry;
   }
 
-  /** Takes its content from a pin that is complete before `keep`. Call it before `write`. @returns false if it cannot */
+  /**
+   * Makes a pin the entry's content. Call it before `write`, and finish the pin before `keep`.
+   * @returns false if the pin cannot be linked
+   */
   adopt(pinPath: string): boolean {
     const trial = `${pinPath}.trial`;
     if (this.#file === undefined || !tryLink(this.plan.unfinishedPath, trial)) return false;
@@ -67,7 +73,7 @@ export class NewEntry {
     return true;
   }
 
-  /** Pieces that it has already are ignored. It reads their memory only until it resolves. */
+  /** Appends pieces, and ignores those that were already written. Their memory may be reused once this resolves. */
   async write(pieces: readonly Buffer[], position: number): Promise<void> {
     if (position < this.#bytes || !this.#isChecking()) return;
     for (const piece of pieces) {
@@ -83,7 +89,7 @@ export class NewEntry {
     });
   }
 
-  /** Publishes it. `sha256` is that of the whole download. */
+  /** Publishes the entry. `sha256` is the digest of the whole download. */
   async keep(sha256: string): Promise<void> {
     if (!this.#isChecking()) return;
     const { path, unfinishedPath, etag, check, isValidated } = this.plan;
@@ -110,7 +116,7 @@ export class NewEntry {
     await this.close();
   }
 
-  /** Removes it unless it was kept. */
+  /** Removes the unfinished entry, unless it was published. */
   async close(): Promise<void> {
     const file = this.#file;
     this.#file = undefined;
@@ -127,7 +133,7 @@ export class NewEntry {
     return this.#file !== undefined || this.plan.isDoubted;
   }
 
-  /** The length comes first, so that other processes count it when they make room. */
+  /** Extends the file before it requests the space, so that other processes count it when they evict. */
   async #grow(file: FileHandle, bytes: number): Promise<boolean> {
     await file.truncate(bytes + TRAILER_BYTES);
     this.#admittedBytes = bytes;
@@ -147,7 +153,10 @@ export class NewEntry {
   }
 }
 
-/** The bytes that another download has received for its unfinished entry. @throws the error of the file system */
+/**
+ * Returns how many bytes another download has received for its unfinished entry.
+ * @throws the error of the file system
+ */
 export function receivedBytes(unfinishedPath: string): number {
   const file = openSync(unfinishedPath, 'r');
   try {
@@ -160,7 +169,7 @@ export function receivedBytes(unfinishedPath: string): number {
   }
 }
 
-/** False once it was evicted or taken over. */
+/** Returns false once the unfinished file was evicted, or taken over by another download. */
 function isLinked(file: FileHandle): boolean {
   return fstatSync(file.fd).nlink > 0;
 }

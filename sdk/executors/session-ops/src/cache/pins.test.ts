@@ -137,7 +137,7 @@ it("another executor's own op finds a copy that it may write", async () => {
   expect(digestOf(readFileSync(content()))).toBe(SHA_A);
 });
 
-it("no other link is followed, and a pin's folder is no session", async () => {
+it("no other link is followed, and a pin's folder cannot be used as a session", async () => {
   const [own, other] = [await pin(), await pin('/b')];
   const links = {
     foreign: readlinkSync(other.path),
@@ -160,7 +160,7 @@ it('the next op releases the pin of an executor that was killed during a stage',
   expect([readdirSync(dir), pinsOf(dir).length]).toEqual([['in'], 1]);
 });
 
-it('a pinned entry is no free space, and its pin outlives eviction and clearing', async () => {
+it('a pinned entry does not count as free space, and its pin outlives eviction and clearing', async () => {
   const [a, b] = [await pin(), await pin('/b')];
   expect([await kit.folder.bytesOnDiskOf(a.dir), kit.folder.bytesOnStateDisk()]).toEqual([0, 0]);
   await op(b.dir, 'close');

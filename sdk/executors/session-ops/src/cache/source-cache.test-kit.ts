@@ -1,4 +1,4 @@
-/** The op `stage` with a cache in a real folder, and a store whose every answer a test can replace. */
+/** Runs the op `stage` with a cache in a real folder, and with a store whose every answer a test can replace. */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
@@ -59,7 +59,7 @@ export async function openCacheKit(scope: Scope, place?: string) {
     origin,
     objects,
     requests,
-    /** Replace the next answers. */
+    /** Handlers that replace the store's next answers. */
     scripted,
     events,
     limitBytes: undefined as number | undefined,
@@ -68,7 +68,7 @@ export async function openCacheKit(scope: Scope, place?: string) {
     put(target: string, body: Buffer, headers: OutgoingHttpHeaders = { etag: `"${digestOf(body, 'md5')}"` }) {
       objects.set(target, { body, headers });
     },
-    /** With a new signature. */
+    /** Returns a URL for `target` with a new signature. */
     urlOf(target: string): string {
       count += 1;
       return `${origin}${target}${target.includes('?') ? '&' : '?'}sig=good${count}`;

@@ -157,7 +157,7 @@ describe('a job gets only what its own URL gives', () => {
     expect(kit.files()).toEqual([]);
   });
 
-  it('a body that only the end of its connection ends is not kept', async () => {
+  it('a body without a length or chunks is not cached', async () => {
     kit.scripted.push(({ socket }) => socket.end('HTTP/1.1 200 OK\r\nETag: "1"\r\nConnection: close\r\n\r\ncut o'));
     await kit.stage('/a');
     expect(kit.files()).toEqual([]);
@@ -216,26 +216,26 @@ describe('a failure of the cache fails no job', () => {
     expect([kit.statuses().slice(-2), kit.events.at(-1)]).toMatchObject([[200, 304], { event: 'cache.hit' }]);
   });
 
-  it('a file in the place of the folder', async () => {
+  it('if a file has replaced the cache folder', async () => {
     writeFileSync(kit.folder.path, '');
     await expectStaged(kit.stage('/a'), A);
   });
 
-  it('a store that refuses If-None-Match', async () => {
+  it('if the store refuses If-None-Match', async () => {
     await kit.stage('/a');
     kit.scripted.push((_request, response) => response.writeHead(403).end());
     await expectStaged(kit.stage('/a'), A);
     expect(kit.requests.map(({ request }) => request.headers['if-none-match'])).toEqual([undefined, ETAG, undefined]);
   });
 
-  it('an eviction between the request and its 304', async () => {
+  it('if the entry is evicted between the request and its 304', async () => {
     await kit.stage('/a');
     kit.scripted.push((_request, response) => [kit.folder.empty(), response.writeHead(304).end()]);
     await expectStaged(kit.stage('/a'), A);
     expect(kit.statuses()).toEqual([200, 304]);
   });
 
-  it('emptying it during a download, which then leaves no entry', async () => {
+  it('if the cache is emptied during a download, which then leaves no entry', async () => {
     const { first, rest } = await halfWay();
     kit.folder.empty();
     rest();
@@ -370,7 +370,7 @@ describe('the limit', () => {
     },
   );
 
-  it('counts running downloads, and evicts nothing for one that they leave no room for', async () => {
+  it('counts running downloads, and evicts nothing for one that does not fit beside them', async () => {
     kit.limitBytes = 150_000;
     kit.put('/b', B);
     const { first, rest } = await halfWay();

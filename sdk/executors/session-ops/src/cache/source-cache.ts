@@ -1,6 +1,6 @@
 /**
- * The host's cache of staged objects, as one op uses it. It knows no network: download.ts asks the store before each
- * use. No failure of the cache leaves this file; the object is then downloaded as if there were no cache.
+ * Provides the host's cache of staged objects to an op. It makes no requests, because download.ts asks the store before
+ * each use. After a failure of the cache, the object is downloaded as if there were no cache.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import { lstatSync, rmSync } from 'node:fs';
@@ -24,7 +24,7 @@ import { TRAILER_BYTES } from './entry-trailer.js';
 import { NewEntry, receivedBytes } from './new-entry.js';
 
 export interface SourceCacheOptions {
-  /** Undefined: the host's default. 0 keeps nothing. */
+  /** The cache's size limit. If undefined, the host's default applies, and 0 disables the cache. */
   readonly limitBytes: number | undefined;
   /** Free space below which jobs fail. */
   readonly reserveBytes: number;
@@ -33,21 +33,21 @@ export interface SourceCacheOptions {
 
 /** Another download of the same version of an object. */
 export interface OtherDownload {
-  /** Resolves when it has ended or stalled, or at the signal. */
+  /** Resolves when that download has ended or stalled, or when `signal` fires. */
   ended(signal: AbortSignal, onBytes: (bytes: number) => void): Promise<void>;
 }
 
 const FOLLOW_MS = 25;
 /**
- * The disk is looked at again before a program that writes this fast has used up the slack.
- * A faster program can still get ENOSPC, and so can one that writes while every entry is pinned and the looks are rare.
+ * The disk is checked again before a program that writes this fast has used up the spare space. A faster program can
+ * still get ENOSPC, and so can one that writes while every entry is pinned and the checks are rare.
  */
 const FASTEST_BYTES_PER_MS = 4e6;
-const LOOK_MS = { least: 10, most: 500 };
+const POLL_MS = { least: 10, most: 500 };
 const MAX_DOUBTED = 1_000;
 
 export class SourceCache {
-  /** The key groups whose last download contradicted its ETag. The next may not be kept either. */
+  /** The key groups whose last download contradicted its ETag, so that their next download may not be cached either. */
   readonly doubted = new Set<string>();
   readonly verified = new VerifiedContent();
 
@@ -56,7 +56,7 @@ export class SourceCache {
     readonly options: SourceCacheOptions,
   ) {}
 
-  /** The place of an object. Undefined while the cache is off. */
+  /** Returns an object's slot in the cache, or undefined while the cache is off. */
   slot(url: URL, sha256: string | undefined): SourceSlot | undefined {
     const limitBytes = this.options.limitBytes ?? this.folder.defaultLimitBytes();
     return limitBytes === 0 ? undefined : new SourceSlot(this, limitBytes, sourceKey(url, sha256), sha256);
@@ -67,25 +67,30 @@ export class SourceCache {
     return this.folder.makeRoom(this.options.reserveBytes, comingBytes);
   }
 
-  /** While the cache must shrink, any process may just have evicted. Waits until that space shows, or for the signal. */
+  /**
+   * If space is short, waits until the disk shows the space that any process has just evicted, or until `signal` fires.
+   */
   async settle(signal: AbortSignal): Promise<void> {
     if (this.folder.slackBytes(this.options.reserveBytes) >= 0) return;
     const settled = settleDisk(this.folder.path);
     await Promise.race([settled, aborted(signal, settled)]);
   }
 
-  /** Gives way for as long as `work` runs. The broker does so too, but less often and only for its own reserve. */
+  /**
+   * Evicts entries as free space falls, while `work` runs. The broker does so too, but less often and for its own
+   * reserve.
+   */
   async givingWayTo<T>(work: () => Promise<T>): Promise<T> {
     let timer: NodeJS.Timeout | undefined;
-    const look = (): void => {
+    const poll = (): void => {
       const laggingBytes = this.folder.giveWay(this.options.reserveBytes);
       const slackBytes = this.folder.slackBytes(this.options.reserveBytes);
-      // Free space may have risen or fallen since `giveWay`, so both reads must show the shortage.
+      // Free space may have risen or fallen since the eviction, so both reads must show the shortage.
       const isExhausted = this.folder.isExhausted && laggingBytes === 0 && slackBytes < 0;
-      const ms = isExhausted ? LOOK_MS.most : slackBytes / FASTEST_BYTES_PER_MS;
-      timer = setTimeout(look, Math.min(LOOK_MS.most, Math.max(LOOK_MS.least, ms)));
+      const ms = isExhausted ? POLL_MS.most : slackBytes / FASTEST_BYTES_PER_MS;
+      timer = setTimeout(poll, Math.min(POLL_MS.most, Math.max(POLL_MS.least, ms)));
     };
-    look();
+    poll();
     try {
       return await work();
     } finally {
@@ -104,14 +109,14 @@ export class SourceCache {
     }
   }
 
-  /** Never logs a message: it could quote a URL. */
+  /** Logs a failure without its message, which could quote a URL. */
   noteFailure(error: unknown): void {
     const { code, name } = error as NodeJS.ErrnoException;
     this.options.log.warn({ event: 'cache.failed', reason: code ?? name });
   }
 }
 
-/** One object's place in the cache. */
+/** One object's slot in the cache, which may or may not hold an entry. */
 export class SourceSlot {
   constructor(
     private readonly cache: SourceCache,
@@ -120,13 +125,13 @@ export class SourceSlot {
     private readonly sha256: string | undefined,
   ) {}
 
-  /** The entry, unless the op expects another digest. The caller closes it. */
+  /** Opens the entry, unless the op expects another digest. The caller closes it. */
   async open(): Promise<CachedSource | undefined> {
     const { name, sharedName } = this.key;
     return (sharedName === undefined ? undefined : await this.#open(sharedName)) ?? this.#open(name);
   }
 
-  /** What a use must check if nothing has compared the entry's content with its ETag. */
+  /** Returns the digest check that a use must run if the entry's content was never compared with its ETag. */
   checkOf({ facts }: CachedSource, headers: IncomingHttpHeaders): DigestCheck | undefined {
     const claimed = facts.isValidated || this.sha256 !== undefined ? undefined : claimedDigest(facts.etag, headers);
     return claimed === undefined ? undefined : new DigestCheck(claimed, facts.sha256);
@@ -146,7 +151,9 @@ export class SourceSlot {
     return undefined;
   }
 
-  /** Begins an entry for the body of a 200, if it may be kept and fits. Or finds that another download has begun it. */
+  /**
+   * Begins an entry for the body of a 200 if it may be cached and fits, or returns another download that has begun it.
+   */
   async begin(
     headers: IncomingHttpHeaders,
     declaredBytes: number | undefined,
@@ -154,11 +161,11 @@ export class SourceSlot {
     const etag = keepableEtag(headers);
     if (etag === undefined || (declaredBytes ?? 0) + TRAILER_BYTES > this.limitBytes) return undefined;
     const { name, sharedName = name, isByContent, group } = this.key;
-    // The op's own digest shows damage in transit. Then the ETag matters only if it must stand for the content.
+    // An op's own digest detects damage in transit, so the ETag is then checked only if it must identify the content.
     const claimed = isByContent || this.sha256 === undefined ? claimedDigest(etag, headers) : undefined;
     if (isByContent && (claimed === undefined || (claimed.length > 32 && claimed !== this.sha256))) return undefined;
     const isDoubted = claimed !== undefined && this.cache.doubted.has(group);
-    // Under a name of its own, nobody waits for it.
+    // A doubted download gets a random name, so that no other job waits for it.
     const version = isDoubted ? randomUUID() : createHash('sha256').update(etag).digest('hex').slice(0, 16);
     const path = join(this.cache.folder.path, isUniqueEtag(etag) ? sharedName : name);
     const unfinishedPath = `${path}.${version}${UNFINISHED_SOURCE}`;
@@ -188,7 +195,7 @@ export class SourceSlot {
     }
   }
 
-  /** The disk must hold the session's file too. Nothing is evicted for an entry that could not stay. */
+  /** Makes space for an entry and for the session's file. Nothing is evicted for an entry that could not stay. */
   #admit(bytes: number, comingBytes: number, mayEvict: boolean): boolean {
     const { folder, options } = this.cache;
     const missingBytes = comingBytes * 2 - folder.slackBytes(options.reserveBytes);
@@ -221,7 +228,7 @@ async function follow(path: string, signal: AbortSignal, onBytes: (bytes: number
   }
 }
 
-/** The bytes that an unfinished entry has. A killed writer looks like one whose store has stalled. */
+/** Returns how many bytes an unfinished entry has received. A killed writer looks like one whose store has stalled. */
 function progressOf(path: string): number | 'stalled' | 'gone' {
   try {
     const { mtimeMs } = lstatSync(path);

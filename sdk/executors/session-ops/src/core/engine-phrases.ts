@@ -1,6 +1,7 @@
 /**
- * Words that ReelBolt's engine looks for in our error messages (upstream commit 655af9d2). It chooses its next step by
- * them, so they are part of the wire format. Build such a message from this table, never from a literal.
+ * Lists the phrases that ReelBolt's engine searches for in our error messages (upstream commit 655af9d2). It chooses
+ * its next step by them, so they are part of the wire format. Build such a message from this table, never from a
+ * literal.
  */
 export const ENGINE_PHRASES = {
   /** The engine reports a bad upload, not a fault of the platform. */

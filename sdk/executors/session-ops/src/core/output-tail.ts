@@ -1,20 +1,20 @@
 /**
- * Keeps the beginning or the end of a byte stream in bounded memory and gives it out as text.
- * A cut never falls inside a UTF-8 character; bytes that are no UTF-8 become U+FFFD.
+ * Keeps the beginning or the end of a byte stream in bounded memory and gives it out as text. A cut never falls inside
+ * a UTF-8 character; bytes that are not UTF-8 become U+FFFD.
  */
 
 /** Keeps the last `limit` bytes of what is fed. Memory: at most twice the limit. */
 export class TailBuffer {
   #chunks: Uint8Array[] = [];
   #held = 0;
-  /** Bytes ever fed. */
+  /** The total number of bytes fed so far. */
   total = 0;
 
   constructor(readonly limit: number) {}
 
   feed(chunk: Uint8Array): void {
     this.total += chunk.length;
-    // A copy, so that a slice of a big socket buffer does not keep the whole of it alive.
+    // Copy the bytes, so that a slice does not keep a large socket buffer alive.
     this.#chunks.push(chunk.slice(Math.max(0, chunk.length - this.limit)));
     this.#held += Math.min(chunk.length, this.limit);
     if (this.#held > this.limit * 2 || this.#chunks.length > 1024) {
@@ -38,16 +38,16 @@ export class TailBuffer {
 export class HeadBuffer {
   #chunks: Uint8Array[] = [];
   #held = 0;
-  /** Bytes ever fed. */
+  /** The total number of bytes fed so far. */
   total = 0;
 
   constructor(readonly limit: number) {}
 
   feed(chunk: Uint8Array): void {
     this.total += chunk.length;
-    const room = this.limit - this.#held;
-    if (room <= 0) return;
-    const part = chunk.slice(0, room);
+    const capacity = this.limit - this.#held;
+    if (capacity <= 0) return;
+    const part = chunk.slice(0, capacity);
     this.#chunks.push(part);
     this.#held += part.length;
   }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { delayBefore, judgeAnswer, MAX_TRIES, parseRetryAfter } from './retry-policy.js';
 
-describe('the judgement of an answer', () => {
+describe('the classification of a store response', () => {
   it.each<[number, string, object]>([
     [200, '', { kind: 'done' }],
     [204, '', { kind: 'done' }],

@@ -11,7 +11,7 @@ import { ENGINE_PHRASES } from './engine-phrases.js';
 
 export { MAX_RETRY_AFTER_MS, parseRetryAfter } from '@reelhost/media/internal';
 
-/** What to do with a status code. */
+/** What the transfer does after a status code. */
 export type AnswerMeaning =
   | { kind: 'done' }
   | { kind: 'again'; reason: string }
@@ -22,7 +22,7 @@ export const MAX_TRIES = 5;
 const FIRST_DELAY_MS = 250;
 const MAX_DELAY_MS = 8_000;
 
-/** `body` is the beginning of the answer's body, for errors only. */
+/** Classifies a store's answer. `body` is the beginning of its body, which is needed only for errors. */
 export function judgeAnswer(status: number, body: string): AnswerMeaning {
   if (status >= 200 && status < 300) return { kind: 'done' };
   if (status < 200 || isTransientStoreAnswer(status, body))
@@ -58,7 +58,7 @@ export function judgeAnswer(status: number, body: string): AnswerMeaning {
 }
 
 /**
- * Milliseconds until try number `next` (2 is the first repetition); undefined when there is none.
+ * Returns the milliseconds until try number `next` (2 is the first retry), or undefined if there is no further try.
  * `random` is in [0, 1); `retryAfterMs` is what the store asked for. If that is too long, the transfer fails at once.
  */
 export function delayBefore(next: number, random: number, retryAfterMs?: number): number | undefined {

@@ -1,6 +1,6 @@
 /**
- * The log line of an op that ended. It answers what failed and why. An op that a program failed is a result for the
- * gateway and a warning for the operator.
+ * Builds the log line of an op that has ended, which says what failed and why. An op whose program failed is a normal
+ * result for the gateway, but a warning for the operator.
  */
 import { lastErrorLine } from '@reelhost/daemon/last-error-line';
 
@@ -11,8 +11,8 @@ const MAX_REASON = 300;
 export type OpOutcome = { readonly result: Readonly<Record<string, unknown>> } | { readonly error: unknown };
 
 /**
- * The level and the fields of the line. `jobId` is the gateway's id when the order names it, so that one search finds a
- * job in every log.
+ * Returns the level and the fields of the line. `jobId` is the gateway's id when the order names it, so that one search
+ * finds a job in every log.
  */
 export function settledLine(
   order: Readonly<Record<string, unknown>>,

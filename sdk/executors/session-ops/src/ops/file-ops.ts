@@ -1,4 +1,6 @@
-/** The ops that look at files of the session: `read`, `stat`, `list`, and `close`, which removes them all. */
+/**
+ * Implements the ops `read`, `stat` and `list`, which inspect a session's files, and `close`, which removes them all.
+ */
 import type { TreeEntry } from '@reelhost/daemon/folder-tree';
 import { walkSession } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
@@ -58,12 +60,12 @@ export const list: Op = async (args, run) => {
   const overflow = await walkSession(run.sessionDir, bounds, visit, relative);
   if (overflow !== undefined)
     throw new TaskError('output_too_large', 'the folder has too many entries; raise --session-max-files');
-  let room = LIST_PAGE_BYTES;
+  let bytesLeft = LIST_PAGE_BYTES;
   const files = found
     .sort((a, b) => (a.path < b.path ? -1 : 1))
     .filter((file) => {
-      room -= Buffer.byteLength(JSON.stringify(file));
-      return room >= 0;
+      bytesLeft -= Buffer.byteLength(JSON.stringify(file));
+      return bytesLeft >= 0;
     });
   return { files, more: files.length < found.length };
 };

@@ -1,5 +1,5 @@
 /**
- * What every op of a session gets: its session, the services of the executor, and how to refuse.
+ * Defines what every op of a session receives: its session and the executor's services. It also builds common errors.
  */
 import { TaskError } from '@reelhost/sdk';
 import type { z } from 'zod';
@@ -15,32 +15,32 @@ import type { Transport } from '../transfer/transport.js';
 export interface Services {
   transport: Transport;
   guardian: Guardian;
-  /** A marker for the next child, see process/marker.ts. */
+  /** Returns a marker for the next child process; see process/marker.ts. */
   nextMarker(): string;
-  /** Largest single object or file, bytes. */
+  /** The maximum size of a single object or file, in bytes. */
   maxOutputBytes: number;
-  /** Largest sum of all files of a session, bytes. */
+  /** The maximum total size of a session's files, in bytes. */
   sessionQuotaBytes: number;
-  /** Most files and folders of a session. */
+  /** The maximum number of files and folders in a session. */
   sessionMaxFiles: number;
   /** Bounds the memory and the processes of all programs. */
   resources: ResourceWatch;
   /** The name of the executor, for advice about its configuration. */
   executorName?: string;
-  /** How much the programs give way to those of the owner. */
+  /** The CPU priority of the ops' programs. */
   priority: Priority | 'normal';
-  /** Lets programs stand still while this host may not work. */
+  /** Suspends programs while this host may not work. */
   hold: WorkHold;
-  /** Free space that its ops need besides the host's reserve, bytes. The source cache leaves it free. */
+  /** The bytes that the executor's ops need besides the host's reserve. The source cache leaves them free. */
   diskReserveBytes?: number;
-  /** The host's source cache, as the broker's terms place it. */
+  /** Returns the host's source cache, whose location and reserve follow from the broker's terms. */
   sourceCache?(terms: {
     readonly sessionsDir: string | undefined;
     readonly hostReserveBytes: number;
   }): SourceCache | undefined;
   /**
-   * Whether its programs run in a sandbox that protects the content and mode of a pinned source. Its own ops must then
-   * show the pins, and unpin what they write. Otherwise they only ever see copies.
+   * Whether the executor's programs run in a sandbox that protects the content and mode of a pinned source. If so, its
+   * own ops must show the pins, and unpin what they write. Otherwise they only ever see copies.
    */
   canPin?(): boolean;
   /** Opens the files of a session that do not lie in its folder on the host. It is called for every op, by name. */
@@ -53,17 +53,20 @@ export interface Services {
 
 /** One op: its session, its limits, and where progress goes. */
 export interface OpRun<S extends Services = Services> {
-  /** The files as the ops of every session use them. */
+  /** The session's files, as the common ops use them. */
   files: SessionFiles;
-  /** The folder of the files, for programs that work in it. */
+  /** The session's folder, for programs that work in it. */
   sessionDir: string;
-  /** The job's own caps from `limits`, bytes. */
+  /** The job's own size limit for a file, from its `limits`, in bytes. */
   maxOutputBytes: number;
-  /** Free space on the disk that belongs to the host, bytes. */
+  /** The bytes of free disk space that are reserved for the host. */
   hostReserveBytes: number;
   cache?: SourceCache | undefined;
   signal: AbortSignal;
-  /** The time limit that a gateway counts, however long the work is held; infinite when it waits too. */
+  /**
+   * The time limit that a gateway counts even while the work is suspended. It is infinite if the limit is suspended
+   * too.
+   */
   timeLimitMs: number;
   /** The gateway's id of the job that this op belongs to. */
   jobId?: string | undefined;
@@ -75,7 +78,7 @@ export interface OpRun<S extends Services = Services> {
    * @throws the reason of `signal`
    */
   waitForDisks?(): Promise<void>;
-  /** While this gives false, the executor does not touch the folder of a running program. */
+  /** While this returns false, the executor does not scan the folder of a running program. */
   mayExceedBounds?: () => Promise<boolean>;
   services: S;
 }
@@ -83,7 +86,7 @@ export interface OpRun<S extends Services = Services> {
 /** An op takes its args and returns its result object. @throws TaskError with an op error code. */
 export type Op<S extends Services = Services> = (args: unknown, run: OpRun<S>) => Promise<Record<string, unknown>>;
 
-/** Ops by name. Undefined takes away one that every session has. */
+/** Ops by name. An undefined entry removes an op that sessions have by default. */
 export type OpTable<S extends Services = Services> = Readonly<Record<string, Op<S> | undefined>>;
 
 /** Largest inline answer of `read` and `ffprobe`, bytes (the remote payload limit). */
@@ -100,7 +103,7 @@ export function parseArgs<T extends z.ZodType>(schema: T, args: unknown): z.infe
   throw new TaskError('invalid_args', `${field === '' ? 'args' : `args.${field}`}: ${issue?.message ?? 'invalid'}`);
 }
 
-/** The reason an aborted signal carries, as the error of the op. */
+/** Returns an aborted signal's reason as the error of the op. */
 export function abortReason(signal: AbortSignal): TaskError {
   return signal.reason instanceof TaskError ? signal.reason : new TaskError('cancelled', 'the op was cancelled');
 }

@@ -1,6 +1,7 @@
 /**
- * `stage` brings an object into the session, `publish` sends a file of it out. Both stream, hash in the same pass and
- * report progress. `stage` takes the bytes from the source cache if the store confirms them.
+ * Implements `stage`, which downloads an object into the session, and `publish`, which uploads a file from it. Both
+ * stream, hash in the same pass and report progress. `stage` takes the bytes from the source cache if the store
+ * confirms them.
  */
 import { TaskError } from '@reelhost/sdk';
 import { z } from 'zod';
@@ -105,7 +106,7 @@ function opError(error: unknown, failed: string, tooLarge: string, run: OpRun): 
   }
 }
 
-/** The percentage and the rate start over with each try. */
+/** Reports an upload's progress. The percentage and the rate start over with each try. */
 function uploadReporter(run: OpRun): Required<Pick<UploadRequest, 'onBytes' | 'onRestart'>> {
   let isRestartNews = true;
   const progress: OpRun['progress'] = (report) => {
@@ -116,7 +117,7 @@ function uploadReporter(run: OpRun): Required<Pick<UploadRequest, 'onBytes' | 'o
   return {
     onBytes: (done, total) => report(done, total),
     onRestart(why) {
-      // During an outage, try after try fails before it has shown any progress.
+      // Warn only once until there is new progress, because during an outage many tries fail in a row.
       if (isRestartNews) run.warn?.(`the upload begins again: ${why}`);
       isRestartNews = false;
       report = reporter('publish', { progress });

@@ -16,8 +16,8 @@ export function childEnvironment(options: {
     TMPDIR: options.temporary,
     LANG: 'C.UTF-8',
     LC_ALL: 'C.UTF-8',
-    // Any value makes glibc skip its iconv cache, through which static builds load the host's modules and crash on MPEG-TS.
-    // This one can never be a folder with modules.
+    // Any value makes glibc skip its iconv cache, through which static builds load the host's modules and crash on
+    // MPEG-TS. `/dev/null` can never be a folder with modules.
     GCONV_PATH: '/dev/null',
     AV_LOG_FORCE_NOCOLOR: '1',
     ...(options.fontconfigFile === undefined ? {} : { FONTCONFIG_FILE: options.fontconfigFile }),

@@ -137,7 +137,7 @@ describe('a child process', () => {
     expect(said).toBe('saved\n');
   });
 
-  it('lets a polite program end early, long before SIGKILL', async () => {
+  it('lets a program that obeys SIGTERM end early, long before SIGKILL', async () => {
     const abort = new AbortController();
     const running = node(
       `process.on('SIGTERM', () => process.exit(9)); process.stdout.write('up'); setInterval(() => {}, 1000)`,
@@ -247,7 +247,7 @@ describe('the guardian', () => {
     expect(await running).toMatchObject({ stopped: 'timeout' });
   });
 
-  it('ends what a dead executor left, but nothing of a container, where pids mean others', async () => {
+  it('ends what a dead executor left, but no process of a container, whose pids have another meaning', async () => {
     const start = (marker: string) => {
       const child = spawn('sleep', ['60'], { env: { ...process.env, REELHOST_CHILD: `${marker}1:` }, stdio: 'ignore' });
       return { child, ended: new Promise((resolve) => child.once('exit', (_code, signal) => resolve(signal))) };

@@ -3,11 +3,11 @@
  * bounded, however much the program prints.
  *
  * Order of events: start → the guardian learns of it → output goes to the caller as it comes → `exit` → the grace of
- * leftovers, if any → the rest of the tree is killed → the pipes are drained, at most DRAIN_MS → outcome. A run ends with `exit` and not with `close`,
- * because a grandchild may hold the pipe open.
+ * leftovers, if any → the rest of the tree is killed → the pipes are drained, at most DRAIN_MS → outcome. A run ends
+ * with `exit` and not with `close`, because a grandchild may hold the pipe open.
  *
- * An abort or a time limit sends SIGTERM to the tree, and SIGKILL after KILL_AFTER_MS. A broken bound sends SIGKILL at
- * once. The outcome comes when the tree is gone.
+ * An abort or a time limit sends SIGTERM to the tree, and SIGKILL after KILL_AFTER_MS. A limit violation sends SIGKILL
+ * at once. The outcome comes when the tree is gone.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
@@ -23,14 +23,14 @@ import { DAEMON_PREFIX, MARKER_VARIABLE, TERMINATE_PREFIX } from './marker.js';
 import { KILL_AFTER_MS, type ProcessTree, signalTree, sweepTree } from './process-tree.js';
 
 const DRAIN_MS = 1_500;
-/** A program that is suspended just before its timeout must not keep this process busy. */
+/** The minimum delay between timeout checks, so a program suspended just before its timeout causes no busy loop. */
 const MIN_RECHECK_MS = 100;
 /** The descriptor of `onProgress`. 3 and 4 are for `inputs`. */
 export const PROGRESS_FD = 5;
 
-/** For a program in the user's pipeline. It gets the sockets themselves, so a slow reader slows it down. */
+/** The streams of a program in the user's pipeline. It gets the sockets themselves, so a slow reader slows it down. */
 export interface ChildStdio {
-  /** Or a descriptor. */
+  /** The standard input, as a socket or a descriptor. */
   stdin?: Socket | number | undefined;
   /** Replaces `onStdout`. */
   stdout?: Socket | undefined;
@@ -45,37 +45,42 @@ export interface ChildRequest {
   argv: readonly string[];
   cwd: string;
   env: Readonly<Record<string, string>>;
-  /** Unique per run, see marker.ts. */
+  /** Identifies the run's processes, and must be unique for each run; see marker.ts. */
   marker: string;
   /** What the program can read from its descriptors 3, 4 and so on. */
   inputs?: readonly Uint8Array[];
   onStdout?: (chunk: Buffer) => void;
   onStderr?: (chunk: Buffer) => void;
   stdio?: ChildStdio | undefined;
-  /** Default: that of this process. */
+  /** The program's umask. It defaults to that of this process. */
   umask?: number | undefined;
-  /** Its `oom_score_adj` on Linux. Default: that of this process. */
+  /** The program's `oom_score_adj` on Linux. It defaults to that of this process. */
   oomScore?: number | undefined;
   /** Aborting it stops the tree; the outcome then has `stopped`. */
   signal?: AbortSignal;
-  /** Own limit in ms, 0 or absent: none. */
+  /** The run's time limit in milliseconds. There is none if it is 0 or absent. */
   timeoutMs?: number;
   /** Receives a function that stops the tree for a reason of the caller's (a quota). */
   onStarted?: (pid: number, stop: (reason: StopReason) => void, tree: ProcessTree) => void;
   killAfterMs?: number;
   /**
-   * Until this fires, only the program's group and its descendants are killed and awaited. The daemons that it has
-   * started then outlive the run and this process. An abort or a timeout sends them just the SIGTERM, and the caller must
-   * end them. If this signal then fires, they are killed, even if the run has returned.
+   * Until this signal fires, only the program's group and its descendants are killed and awaited. The daemons that it
+   * has started then outlive the run and this process. An abort or a timeout sends them just the SIGTERM, and the
+   * caller must end them. If this signal then fires, they are killed, even if the run has returned.
    */
   sparesDaemonsUntil?: AbortSignal | undefined;
   /** If this process dies before it has stopped the run, the guardian sends SIGTERM shortly before its SIGKILL. */
   terminatesAtCrash?: boolean;
-  /** For a trusted program: what it leaves behind may finish. After the grace it gets SIGTERM. Default: it is killed at once. */
+  /**
+   * Gives the processes that a trusted program leaves behind a grace period, followed by SIGTERM. By default they are
+   * killed at once.
+   */
   leftovers?: LeftoverGrace;
-  /** For a task's sandbox. Its leftovers may finish too, but none can leave the tree. */
+  /** Connects the run to a task's sandbox. Leftover processes there may finish too, but none can leave the tree. */
   sandbox?: SandboxLink;
-  /** Keeps the descriptors that this process has inherited from the program. `sandbox` implies it. */
+  /**
+   * Hides the descriptors that this process has inherited, so that the program does not get them. `sandbox` implies it.
+   */
   hidesInherited?: boolean;
 }
 
@@ -95,7 +100,7 @@ export type ChildOutcome =
       treeGone: boolean;
       /** The names of the processes that outlasted the grace of `leftovers`. */
       killed?: readonly string[];
-      /** It got SIGKILL, because it still ran so many ms after SIGTERM. */
+      /** Set if the tree got SIGKILL because it was still running this many milliseconds after SIGTERM. */
       killedAfterMs?: number;
       /** A process outside the tree still had the output open. */
       isOutputCut?: boolean;
@@ -144,9 +149,9 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   const stop = (reason: StopReason): void => {
     if (stopped !== null || exited) return;
     stopped = reason;
-    // What broke a bound gets no time to go on.
+    // A program that has exceeded a limit gets no grace period.
     if (reason === 'bound') return void signalTree(tree, 'SIGKILL');
-    // A second SIGTERM, from the guardian, could cut a save short.
+    // Withdraw the guard's SIGTERM, because a second one could interrupt a save.
     if (request.terminatesAtCrash === true) guardian?.watch(pid, marker);
     terminate(tree);
     const graceMs = request.killAfterMs ?? KILL_AFTER_MS;
@@ -166,11 +171,11 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   if (request.signal?.aborted) stop('aborted');
 
   const { code, signal } = await exit;
-  // A sandbox that still waits for its start ends with them.
+  // Closing these sockets ends a sandbox that is still waiting for its start.
   for (const socket of sockets) socket.destroy();
   const isClear =
     leftovers !== undefined && (tree.init ? await isTakenDown(tree.init) : hasLeftNothing(tree, forksBefore));
-  // A stop still applies, so what is left has until its SIGKILL to write its last output.
+  // After a stop, the remaining processes have until its SIGKILL to write their last output.
   const killed = leftovers === undefined || isClear ? [] : await awaitLeftovers(treeToKill(), leftovers);
   exited = true;
   if (killed.length > 0 && stopped === null) {
@@ -212,7 +217,7 @@ function limitTime(tree: ProcessTree, ms: number, onTimeout: () => void): () => 
 function terminate(tree: ProcessTree): void {
   tree.isTerminating = true;
   signalTree(tree, 'SIGTERM');
-  // A program that is held must go on to end in order.
+  // A suspended program must continue so that it can handle SIGTERM.
   signalTree(tree, 'SIGCONT');
 }
 
@@ -251,7 +256,7 @@ function feed(child: ChildProcess, firstFd: number, contents: readonly (number |
   for (const [index, bytes] of contents.entries()) {
     if (typeof bytes === 'number') continue;
     const pipe = child.stdio[firstFd + index] as Writable | null | undefined;
-    // A program may end before it has read them. Its exit code shows that.
+    // Ignore write errors. A program may end before it has read its inputs, and its exit code shows that.
     pipe?.on('error', () => undefined).end(bytes);
   }
 }

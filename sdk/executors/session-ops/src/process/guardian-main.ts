@@ -41,11 +41,11 @@ export async function sweep(
   trusted?: string,
 ): Promise<void> {
   const trees: ProcessTree[] = [...markersByGroup].map(([leader, marker]) => ({ leader, marker }));
-  // A child that was started in the moment of death was never announced: the owner's marker finds it. A malformed
-  // marker could match everybody's.
+  // The owner's marker also finds a child that started just as the executor died, and so was never listed. Validate it
+  // first, because a malformed marker could match every executor's children.
   if (/^\d+:\w+:\d*:[0-9a-f]{16}:$/.test(owner)) trees.push({ marker: owner });
   const asked = trees.filter(({ marker }) => marker.startsWith(TERMINATE_PREFIX));
-  // A client may be suspended.
+  // Send SIGCONT too, because a container's client may be suspended.
   for (const { leader = 0 } of asked) for (const signal of ['SIGTERM', 'SIGCONT'] as const) kill(-leader, signal);
   const end = async (tree: ProcessTree): Promise<void> => {
     if (asked.includes(tree)) await wait(PASS_ON_MS);

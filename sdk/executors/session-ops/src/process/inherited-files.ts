@@ -1,13 +1,15 @@
-/** Whoever has started the host may have left files open in it. A child would get them, even through a sandbox. */
+/**
+ * Hides descriptors that the host's starter has left open in it. A child would inherit them, even through a sandbox.
+ */
 import { existsSync, openSync, readdirSync, readFileSync } from 'node:fs';
 
 const OWN_FILES = '/proc/self/fdinfo';
 const O_CLOEXEC = 0o2000000;
 
-/** Found once: Node sets close-on-exec on the descriptors that it opens later. */
+/** The inherited descriptors are found only once, because Node sets close-on-exec on those that it opens later. */
 let inherited: { readonly fds: readonly number[]; readonly cover: number } | undefined;
 
-/** The entries of `stdio`, from the descriptor `first` on, that replace each inherited file by /dev/null. */
+/** Returns the entries of `stdio`, from the descriptor `first` on, that replace each inherited file by /dev/null. */
 export function coversFrom(first: number): (number | 'ignore')[] {
   // Loading the resolver may open /dev/urandom without close-on-exec, so that must happen before the search.
   process.getBuiltinModule('node:dns');

@@ -1,7 +1,7 @@
 /**
- * Limits that the kernel keeps for a program and all that it starts, set by `prlimit` on Linux: the size of a file
- * (exact to the byte), open files, no core files, and a last bound for memory. What counts per op and not per process
- * is the task of resource-watch.ts.
+ * Sets a program's priority, and the limits that the kernel enforces for it and its children through `prlimit` on
+ * Linux: the size of a file (exact to the byte), open files, no core files, and a last-resort limit for memory.
+ * resource-watch.ts enforces the limits that count per op and not per process.
  */
 
 import { execFile } from 'node:child_process';
@@ -16,7 +16,7 @@ export const PRLIMIT = process.platform === 'linux' ? systemProgram('prlimit') :
 const OPEN_FILES = 1_024;
 /** The address space that glibc reserves for the stack of a thread. */
 const STACK_BYTES = 8 * 1024 * 1024;
-/** How much the programs of ops give way. */
+/** The CPU priority of an op's programs. */
 export type Priority = keyof typeof NICENESS;
 
 /** A command line; see {@link limited}. */
@@ -25,7 +25,7 @@ export interface Command {
   readonly argv: readonly string[];
 }
 
-/** The same command under the limits; unchanged where there is no `prlimit`. `threads`: how many it may start. */
+/** Wraps a command in `prlimit`, if the host has it. `threads` is how many threads the command may start. */
 export function limited<C extends Command>(command: C, fileBytes: number, threads = 0): C {
   if (PRLIMIT === undefined) return command;
   const size = Number.isSafeInteger(fileBytes) ? [`--fsize=${fileBytes}`] : [];
@@ -35,15 +35,16 @@ export function limited<C extends Command>(command: C, fileBytes: number, thread
 }
 
 /**
- * Makes a program that was just started give way to all others, and, if `isExpendable`, the first to be ended when the
- * computer runs out of memory. `isNiced`: it starts under `nice`, whose increment would add to a priority that is set here.
+ * Lowers the CPU priority of a program that has just started. If `isExpendable`, the kernel also kills it first when
+ * memory runs out. `isNiced` says that it starts under `nice`, whose increment would add to a priority that is set
+ * here.
  */
 export function yieldToOthers(pid: number, priority: Priority | 'normal', isNiced = false, isExpendable = true): void {
   if (priority === 'normal') return;
   try {
     if (!isNiced) setPriority(pid, NICENESS[priority]);
   } catch {
-    // It has ended already.
+    // The program has already ended.
   }
   if (isExpendable) setOomScore(pid, 1000);
   if (process.platform === 'darwin' && priority === 'lowest') {
@@ -68,18 +69,18 @@ export function withOomScore<T>(score: number | undefined, spawn: () => T): T {
   }
 }
 
-/** Sets `oom_score_adj`, which its later children inherit. */
+/** Sets a process's `oom_score_adj`, which its later children inherit. */
 function setOomScore(pid: number | 'self', score: number): void {
   try {
     if (process.platform === 'linux') writeFileSync(`/proc/${pid}/oom_score_adj`, String(score));
   } catch {
-    // It has ended already, or only root may go that low.
+    // The process has already ended, or only root may set so low a score.
   }
 }
 
 /**
- * Makes the sessions of these processes give way. Linux shares the processor between sessions first, and a niceness
- * counts only inside one. Every sandbox has a session of its own, so this is repeated while a program runs.
+ * Lowers the CPU priority of these processes' kernel sessions. Linux shares the processor between sessions first, and a
+ * niceness counts only inside one. Every sandbox has a session of its own, so this is repeated while a program runs.
  */
 export function yieldSessions(pids: readonly number[], priority: Priority | 'normal'): void {
   if (priority === 'normal') return;
@@ -87,13 +88,13 @@ export function yieldSessions(pids: readonly number[], priority: Priority | 'nor
   const done = new Set<string>();
   for (const pid of pids) {
     try {
-      // "/autogroup-41 nice 0"
+      // The file reads, for example, "/autogroup-41 nice 0".
       const [group = '', , niceness] = readFileSync(`/proc/${pid}/autogroup`, 'latin1').trim().split(' ');
       if (Number(niceness) >= wanted || done.has(group)) continue;
       done.add(group);
       writeFileSync(`/proc/${pid}/autogroup`, String(wanted));
     } catch {
-      // It has ended, or the kernel has no such groups, or wants a pause of 0.1 s between two changes.
+      // The process has ended, or the kernel has no autogroups, or it requires 0.1 s between two changes.
     }
   }
 }

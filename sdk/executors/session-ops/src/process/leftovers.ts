@@ -1,4 +1,6 @@
-/** The processes that a program leaves behind: proves cheaply that there are none, or gives them time to finish. */
+/**
+ * Handles the processes that a program leaves behind: proves cheaply that there are none, or gives them time to finish.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { readProcess } from '@reelhost/daemon/platform';
@@ -7,19 +9,19 @@ import { livingMembers, type ProcessTree } from './process-tree.js';
 
 export interface LeftoverGrace {
   readonly graceMs: number;
-  /** The grace does not run out while the tree is suspended. */
+  /** Whether the tree is suspended, in which case the grace period does not run. */
   isHeld(): boolean;
-  /** Called each time that a process is found. */
+  /** Called at each poll that finds a process. */
   readonly onFound?: () => void;
   /** Called just before the processes that have outlasted the grace get their first signal. */
   readonly onOverdue?: () => void;
 }
 
-/** Far fewer than it takes for the pids to wrap around. */
+/** The maximum number of forks for the quick check. It takes far more for the pids to wrap around. */
 const MAX_FORKS = 200;
 const MAX_ROUNDS = 3;
-const FIRST_LOOK_MS = 2;
-const LOOK_EVERY_MS = 100;
+const FIRST_POLL_MS = 2;
+const POLL_EVERY_MS = 100;
 
 /** How many processes and threads this host has started; NaN where that is unknown. */
 export function countForks(): number {
@@ -32,13 +34,13 @@ export function lastPid(): number {
 }
 
 /**
- * Whether a program that has exited has certainly left nothing. Linux gives out pids in order, so after a short run only
- * the few since the leader's need a look, and not every process of the host. False in any doubt.
+ * Whether a program that has exited has certainly left no process. Linux assigns pids in order, so after a short run
+ * only the few pids since the leader's need a check. It returns false in any doubt.
  * @param forksBefore {@link countForks} before the program started
  */
 export function hasLeftNothing({ leader, marker, seen }: ProcessTree, forksBefore: number): boolean {
   if (leader === undefined || seen !== undefined || kill(-leader, 0) || !isProcOurs()) return false;
-  // A process may fork and exit during a look, so this goes on until no pid is new.
+  // A process may fork and exit during a check, so repeat until no pid is new.
   for (let round = 0, checked = leader; round < MAX_ROUNDS; round += 1) {
     const last = lastPid();
     if (last === checked) {
@@ -51,7 +53,9 @@ export function hasLeftNothing({ leader, marker, seen }: ProcessTree, forksBefor
   return false;
 }
 
-/** A process has an empty environment for a moment while it starts a program. */
+/**
+ * Whether a process may carry the marker. An empty environment counts, because a process briefly has one during exec.
+ */
 function mayCarry(pid: number, marker: string): boolean {
   const environment = existsSync(`/proc/${pid}`) ? read(`/proc/${pid}/environ`) : undefined;
   return environment === '' || environment?.includes(marker) === true;
@@ -64,8 +68,8 @@ export async function awaitLeftovers(
 ): Promise<string[]> {
   let leftMs = graceMs;
   let wasEmpty = false;
-  for (let pauseMs = FIRST_LOOK_MS; ; pauseMs = Math.min(2 * pauseMs, LOOK_EVERY_MS)) {
-    const lookedAt = performance.now();
+  for (let pauseMs = FIRST_POLL_MS; ; pauseMs = Math.min(2 * pauseMs, POLL_EVERY_MS)) {
+    const polledAt = performance.now();
     // Once its group is empty, the leader's pid may go to any process.
     if (tree.leader !== undefined && !kill(-tree.leader, 0)) delete tree.leader;
     const members = livingOrGroup(tree);
@@ -73,12 +77,12 @@ export async function awaitLeftovers(
     if (members.length === 0 && wasEmpty) return [];
     if (members.length > 0 && leftMs <= 0) return members.flatMap(nameOf);
     wasEmpty = members.length === 0;
-    await wait(wasEmpty ? FIRST_LOOK_MS : pauseMs);
-    if (!isHeld()) leftMs -= performance.now() - lookedAt;
+    await wait(wasEmpty ? FIRST_POLL_MS : pauseMs);
+    if (!isHeld()) leftMs -= performance.now() - polledAt;
   }
 }
 
-/** Where processes cannot be listed, the group stands for its members, as a negative pid. */
+/** Lists the living members. Where processes cannot be listed, it returns their group instead, as a negative pid. */
 function livingOrGroup(tree: ProcessTree): number[] {
   const members = livingMembers(tree);
   if (members.length > 0 || tree.leader === undefined) return members;

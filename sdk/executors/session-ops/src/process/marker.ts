@@ -26,12 +26,15 @@ export const TERMINATE_PREFIX = 'terminate:';
 /** The start time of an owner whose `ps` has failed. */
 const UNKNOWN_START = '0';
 
-/** The part that all markers of this process share. */
+/** Creates the prefix that all markers of this process share. */
 export function ownerMarker(pid: number = process.pid): string {
   return `${pid}:${processMark(pid) ?? UNKNOWN_START}:${pidNamespace()}:${randomBytes(8).toString('hex')}:`;
 }
 
-/** False under `unshare -p` without a /proc of its own: a signal to a pid from there would hit another process. */
+/**
+ * Whether /proc shows this process's pid namespace. It does not under `unshare -p` without a new /proc, where a signal
+ * to a pid from /proc would hit another process.
+ */
 export function isProcOurs(): boolean {
   try {
     return readlinkSync('/proc/self') === String(process.pid);
@@ -56,8 +59,8 @@ export interface MarkedProcess {
 }
 
 /**
- * All living processes whose marker begins with `prefix` (`''`: any), without the calling process. Cost: about 4 ms per
- * 200 processes, so `among` and `isUnrelated` may narrow the search.
+ * Lists all living processes whose marker begins with `prefix` (`''`: any), without the calling process. It takes about
+ * 4 ms per 200 processes, so `among` and `isUnrelated` may narrow the search.
  */
 export function markedProcesses(
   prefix: string,
@@ -75,7 +78,7 @@ export function isIndependent(pid: number): boolean {
 }
 
 /**
- * Ends what executors that no longer live have left behind. Children of a living owner are not touched.
+ * Kills the processes that dead executors have left behind, but not the children of a living one.
  * @returns how many processes were killed.
  */
 export function sweepOrphans(): number {
@@ -94,8 +97,7 @@ export function sweepOrphans(): number {
 }
 
 /**
- * Sends a signal to a process, or with a negative pid to a group. False when there is none (any more) or it is not
- * ours.
+ * Signals a process, or a group if the pid is negative. Returns false if it does not exist, or belongs to another user.
  */
 export function kill(pid: number, signal: NodeJS.Signals | 0): boolean {
   // 0, 1 and -1 mean "my group", init and "everybody"; beyond 32 bits the number would wrap around to one of them.

@@ -18,7 +18,9 @@ export interface Candidate {
   /** By `performance.now()`. */
   readonly startedAt: number;
   readonly restart?: RestartStatus | undefined;
-  /** Whether killed jobs wait for this program's memory. They never wait for one that may be an endless recording. */
+  /**
+   * Whether killed jobs wait for this program's memory. They never wait for a program that may be an endless recording.
+   */
   readonly isCompetitor?: boolean;
 }
 
@@ -33,7 +35,10 @@ export function chooseVictim<T extends Candidate>(programs: readonly T[]): T | u
   return largestOf(begunAfter(restarted, largest.restart?.restartedAt ?? largest.startedAt)) ?? largest;
 }
 
-/** All programs of a restarted job count from its restart. A program without memory has already exited. */
+/**
+ * Lists the programs that began after `time`. All programs of a restarted job count from its restart. A program without
+ * memory has already exited, and is omitted.
+ */
 function begunAfter<T extends Candidate>(programs: readonly T[], time: number): T[] {
   return programs.filter(({ bytes, startedAt, restart }) => bytes > 0 && (restart?.restartedAt ?? startedAt) > time);
 }

@@ -1,8 +1,8 @@
 import type { ProcessFacts } from '@reelhost/daemon/platform';
 
 /**
- * Tells which processes started before an executor, and so cannot descend from it. On a desktop, that is most of them.
- * Without a known start time, none did.
+ * Returns a test for processes that started before an executor, and so cannot descend from it. On a desktop, that is
+ * most of them. If the executor's start time is unknown, no process passes.
  */
 export function startedBefore(
   executorStart: string | null | undefined,

@@ -128,7 +128,7 @@ print(count)`;
     await expect.poll(job.unstopped, PATIENT).toEqual([]);
   });
 
-  test('is not stopped after a resume or a cancel within its second', async () => {
+  test('is not stopped if a resume or a cancel comes while it is given time to block', async () => {
     const resumed = await start("ready(); until('go'); write()");
     const cleanUp = "signal.signal(signal.SIGTERM, lambda *_: (time.sleep(1.3), os.write(3, b'clean'), sys.exit()))";
     const cancelled = await start(`${cleanUp}; ready(); until('go')`, `exec 3>&1; ${PIPELINE}`);

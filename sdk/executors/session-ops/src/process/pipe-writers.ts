@@ -13,11 +13,13 @@ import { processesWithVariable } from '@reelhost/daemon/internal';
 import { holdTree, livingMembers, type ProcessTree } from './process-tree.js';
 
 const BLOCK_WITHIN_MS = 1_000;
-/** For a writer that could not come to rest before another one was stopped, such as its reader. */
+/** Extra time for a writer that could not block before another writer, such as its reader, was stopped. */
 const EXTRA_MS = 250;
 const SETTLE_POLL_MS = 50;
 const WATCH_POLL_MS = 250;
-/** So many clock ticks of 10 ms in each window are rounding: a timer thread, such as tqdm's, wakes for microseconds. */
+/**
+ * A writer counts as idle up to this many 10 ms ticks per window, because a timer thread such as tqdm's wakes briefly.
+ */
 const IDLE_TICKS = 2;
 const IDLE_WINDOW_MS = 10_000;
 
@@ -35,7 +37,8 @@ interface Writer {
 }
 
 /**
- * Calls `onSuspended` with the result of {@link holdTree}, and does so before it returns if the tree has no such writer.
+ * Suspends the tree, and calls `onSuspended` with the result of {@link holdTree}. If the tree has no unbuffered Python
+ * that writes to a pipe, that call is synchronous.
  * @returns a function that ends the checks. Call it before the tree continues.
  */
 export function suspendTree(tree: ProcessTree, onSuspended: (running: string[]) => void): () => void {
@@ -100,14 +103,17 @@ function findWriters(tree: ProcessTree): Writer[] {
   });
 }
 
-/** A named pipe shows as a path whose position never moves. So does a file that is still empty, which only costs the wait. */
+/**
+ * Returns the target of standard output if it may be a pipe, whose position stays 0. A file that is still empty matches
+ * too, which only costs a wait.
+ */
 function outputPipeOf(pid: number): string | undefined {
   const target = linkOf(`${pid}/fd/1`);
   const isDevice = target.startsWith('/dev/') && !target.startsWith('/dev/shm/');
   return !isDevice && textOf(`${pid}/fdinfo/1`).startsWith('pos:\t0\n') ? target : undefined;
 }
 
-/** The mode of a descriptor's link says how it was opened. */
+/** Whether a process has the pipe open for reading. The mode of a descriptor's link says how it was opened. */
 function reads(pid: number, pipe: string): boolean {
   const isReadOnly = (path: string): boolean => (lstatSync(path).mode & constants.S_IWUSR) === 0;
   return entriesOf(`${pid}/fd`).some((fd) => linkOf(fd) === pipe && inProc(fd, isReadOnly));
@@ -118,7 +124,9 @@ function isActive({ pid, earlier }: Writer): boolean {
   return !earlier.isBlocked || !now.isBlocked || now.isRunnable || now.ticks !== earlier.ticks;
 }
 
-/** Those that may keep the others active: the end of a chain of writers, or the workers of a blocked one. */
+/**
+ * Picks the writers that may keep the others active: the end of a chain of writers, or the workers of a blocked one.
+ */
 function firstToStop(active: readonly Writer[]): readonly Writer[] {
   const ends = active.filter(({ readers }) => !active.some(({ pid }) => readers.includes(pid)));
   const unblocked = ends.filter(({ earlier }) => !earlier.isBlocked);
@@ -128,7 +136,7 @@ function firstToStop(active: readonly Writer[]): readonly Writer[] {
 function activityOf(pid: number): Activity {
   const threads = entriesOf(`${pid}/task`);
   return {
-    // Newer kernels call it `anon_pipe_write`.
+    // Newer kernels call this wait channel `anon_pipe_write`.
     isBlocked: threads.some((thread) => textOf(`${thread}/wchan`).includes('pipe_write')),
     isRunnable: threads.some((thread) => statOf(thread).state === 'R'),
     ticks: statOf(`${pid}`).ticks,
@@ -155,7 +163,7 @@ function entriesOf(folder: string): string[] {
   return inProc(folder, (path) => readdirSync(path).map((name) => `${folder}/${name}`)) ?? [];
 }
 
-/** Undefined if the process has ended, or belongs to another user. */
+/** Reads an entry of /proc. Returns undefined if the process has ended, or belongs to another user. */
 function inProc<T>(entry: string, read: (path: string) => T): T | undefined {
   try {
     return read(`/proc/${entry}`);

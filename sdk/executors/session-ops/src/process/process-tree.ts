@@ -1,11 +1,11 @@
 /**
  * Finds and ends all processes that a program started, wherever they hide. A process belongs to the tree by its group,
  * by the marker in its environment, by its parent, or because it was seen in the tree before. Hostile code can shed the
- * first three, but not all of them between two looks.
+ * first three, but not all of them between two scans.
  *
  * To kill a tree, its processes are first stopped (SIGSTOP) until no new one appears: a process that was not seen yet
- * would lose its parent and get away. This is repeated until two looks in a row find nothing, or GIVE_UP_MS have
- * passed. A process in an uninterruptible wait cannot be helped.
+ * would lose its parent and get away. This is repeated until two scans in a row find nothing, or GIVE_UP_MS have
+ * passed. A process in an uninterruptible wait cannot be killed.
  */
 import { walkProcessTree } from '@reelhost/daemon/internal';
 import { type ProcessFacts, processTable, readProcess } from '@reelhost/daemon/platform';
@@ -19,7 +19,7 @@ import { startedBefore } from './older-processes.js';
 export const KILL_AFTER_MS = 7_000;
 const SWEEP_MS = 40;
 const GIVE_UP_MS = 4_000;
-/** A fork bomb is stopped after a few looks. */
+/** The maximum number of scans for freezing a tree. A few are enough to stop a fork bomb. */
 const MAX_FREEZES = 50;
 
 /** One tree. The leader's pid is also its group's id; without one only the marker counts. */
@@ -28,11 +28,15 @@ export interface ProcessTree {
   marker: string;
   /** Start times of all processes seen so far, by pid. */
   seen?: Map<number, string>;
-  /** A trusted program may start a host on demand, which is its child but serves others too. */
+  /**
+   * True for a trusted program. It may start a host on demand, which serves others too, and so is not part of the tree.
+   */
   isTrusted?: boolean;
-  /** The first process of its sandbox. All others descend from it, whatever they do to their environment. */
+  /** The first process of the tree's sandbox. All others descend from it, whatever they do to their environment. */
   init?: { readonly pid: number; readonly start: string };
-  /** It has got SIGTERM, or its task's `stop_signal`. Its handler must run, so it is not suspended again. */
+  /**
+   * True once the tree has got SIGTERM or its task's `stop_signal`. Its handler must run, so it is not suspended again.
+   */
   isTerminating?: boolean;
   /** The time spent suspended that does not count against a timeout; see work-hold.ts. */
   excusedMs?: () => number;
@@ -40,7 +44,7 @@ export interface ProcessTree {
 
 export { type ProcessFacts, processTable };
 
-/** The processes of a tree, and remembers them. Looks for markers only when `marked` is not given. */
+/** Lists the processes of a tree, and records them in `tree.seen`. It searches for markers unless `marked` is given. */
 export function treeMembers(
   tree: ProcessTree,
   table: ReadonlyMap<number, ProcessFacts> = processTable(),
@@ -97,7 +101,9 @@ export function holdTree(tree: ProcessTree, spared: ReadonlySet<number> = new Se
   return [...freeze(tree, spared)].flatMap((pid) => (kill(pid, 0) ? [] : (readProcess(pid)?.name ?? [])));
 }
 
-/** Children go first: a shell with job control that finds its child stopped goes on to its next command. */
+/**
+ * Resumes a tree, children first, because a shell with job control that finds its child stopped runs its next command.
+ */
 export function continueTree(tree: ProcessTree): void {
   const table = processTable();
   const members = new Set(treeMembers(tree, table));
@@ -120,7 +126,7 @@ export function hasStoppedMember(tree: ProcessTree): boolean {
 /** Stops all processes of the tree, so that none can start another. */
 function freeze(tree: ProcessTree, spared?: ReadonlySet<number>): Iterable<number> {
   const stopped = new Set<number>();
-  for (let looks = 0; looks < MAX_FREEZES; looks += 1) {
+  for (let scans = 0; scans < MAX_FREEZES; scans += 1) {
     const fresh = livingMembers(tree).filter((pid) => !stopped.has(pid) && !spared?.has(pid));
     if (fresh.length === 0) break;
     for (const pid of fresh) {

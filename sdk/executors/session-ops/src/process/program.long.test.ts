@@ -151,19 +151,19 @@ os._exit(7)`;
     await expect.poll(() => markedProcesses(owner), { timeout: 10_000 }).toEqual([]);
   });
 
-  it('is stopped when its ended processes take too many numbers', async () => {
+  it('is stopped when its zombie processes exceed the process limit', async () => {
     const leave = `(sleep 0.1 & exec sleep 20) &`;
     const script = `require('child_process').spawn('sh', ['-c', ${JSON.stringify(`${leave} `.repeat(60))} + 'wait'])`;
     const resources = new ResourceWatch(resourceBounds(undefined, 100));
     expect(await outcomeOf(script, { resources })).toMatchObject({ code: 'process_limit' });
   });
 
-  it('gives way to the programs of the owner', async () => {
+  it('runs at a low CPU priority, and is the first to be killed when memory runs out', async () => {
     const script = `process.exit(require('os').getPriority() > 0 && require('fs').readFileSync('/proc/self/oom_score_adj', 'utf8') === '1000\\n' ? 7 : 1)`;
     expect(await outcomeOf(script)).toBe(7);
   });
 
-  it('gives way with every session that it opens, also when only the last priority is left', async () => {
+  it('has the lowest priority in every kernel session that it opens, if that priority is set', async () => {
     // A program that finds its own session at niceness 19 ends with 7.
     const child = `setInterval(() => require('fs').readFileSync('/proc/self/autogroup', 'utf8').endsWith('nice 19\\n') && process.exit(7), 20)`;
     const script = `require('child_process').spawn(process.execPath, ['-e', ${JSON.stringify(child)}], { detached: true }).on('exit', (code) => process.exit(code))`;
@@ -171,7 +171,7 @@ os._exit(7)`;
     expect(await outcomeOf(script, { resources, priority: 'lowest' })).toBe(7);
   });
 
-  it('stands still with all its sessions while the host may not work, until the bridge lets it run on', async () => {
+  it('is suspended with all its kernel sessions while the host may not work, until the bridge lets it run on', async () => {
     const count = `let n = 0; setInterval(() => { require('fs').writeFileSync(process.argv[1], String(++n)); if (n === 40) process.exit() }, 20)`;
     const script = `for (const name of ['a', 'b']) require('child_process').spawn(process.execPath, ['-e', ${JSON.stringify(count)}, name], { detached: true })`;
     const hold = new WorkHold();
@@ -221,7 +221,7 @@ os._exit(7)`;
   describe('after pause --now', () => {
     const NOW = { isOpen: false, code: 'owner', note: null, until: null, holdsRunning: true } as const;
 
-    it('loses none of its timeouts, and still meets its own afterwards', async () => {
+    it('does not time out while it is suspended, but still does afterwards', async () => {
       const hold = new WorkHold();
       hold.apply(NOW);
       const reports = [];
@@ -249,7 +249,7 @@ os._exit(7)`;
     });
   });
 
-  it('pays for the blocks of tiny files, for folders, and for their number', async () => {
+  it('is charged for the disk blocks of tiny files, and for their number', async () => {
     const tiny = (count: number) => `for (let n = 0; n < ${count}; n++) fs.writeFileSync('f' + n, 'x')`;
     expect(await outcomeOf(tiny(900), { sessionQuotaBytes: MIB })).toMatchObject({ code: 'disk_full' });
     expect(readdirSync(sessionDir)).toEqual([]);
@@ -258,7 +258,7 @@ os._exit(7)`;
     expect(await outcomeOf(tiny(100))).toBe(0);
   });
 
-  it('loses the folders it made when there are too many, and the session has room again', async () => {
+  it('loses the folders it made when there are too many, so that the session has space again', async () => {
     mkdirSync(join(sessionDir, 'kept'));
     const script = `for (let n = 0; n < 1_100; n++) fs.mkdirSync('d' + n + '/deep', { recursive: true }); setTimeout(() => {}, 600_000)`;
     expect(await outcomeOf(script)).toMatchObject({ code: 'disk_full', details: { reason: 'too_many_files' } });

@@ -2,9 +2,9 @@
  * Runs a program for an op in the session's directory, within every bound of the op: time, memory, processes, disk
  * space, files, file size.
  *
- * Order of events: room in the session and on the disk → start → watched → end → what a stopped program wrote is
- * removed. A program that ends by itself is a result, whatever its exit code. An error is what kept it from its own
- * end.
+ * Order of events: the space in the session and on the disk is checked → the program starts, is watched and ends → what
+ * a stopped program wrote is removed. A program that ends by itself is a result, whatever its exit code. An error says
+ * what kept it from starting or finishing.
  */
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
@@ -28,7 +28,7 @@ import type { MemoryCompetitor, ResourceBreach } from './resource-watch.js';
 
 /** A time limit for programs whose op names none, in seconds. */
 export const MAX_TIMEOUT_SEC = 86_400;
-/** What a shell calls the end by SIGKILL. */
+/** The exit code with which a shell reports SIGKILL. */
 const KILLED = 137;
 /** How a sandbox reports that its program has died of SIGHUP. */
 const HUNG_UP = 129;
@@ -36,13 +36,15 @@ const KILL_CANCELLED_AFTER_MS = 500;
 
 /** What to run. */
 export interface ProgramRequest extends Command {
-  /** For messages. */
+  /** The program's name in messages. */
   readonly name: string;
-  /** The program itself, when `program` is only a wrapper around it: it must be there too. */
+  /**
+   * The real program, if `program` is only a wrapper around it. It is checked for being executable before the start.
+   */
   readonly inner?: string;
   /** The whole environment. */
   readonly environment: Readonly<Record<string, string>>;
-  /** What it can read from its descriptors 3, 4 and so on. */
+  /** What the program can read from its descriptors 3, 4 and so on. */
   readonly inputs?: readonly Uint8Array[] | undefined;
   readonly timeoutSec?: number | null | undefined;
   /** False for a program that writes nothing to the session: then its disk space is not watched. */
@@ -75,7 +77,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
   };
   const diskRoom = (): Promise<number> => hostRoom(sessionDir, bounds.hostReserveBytes, bounds.cache);
   const before = await measure(sessionDir, bounds.entries);
-  // The kernel's limit for a file is fixed at the start.
+  // Wait for evicted space to show first, because the kernel's file size limit is fixed when the program starts.
   if (writes) await bounds.cache?.settle(run.signal);
   const room = Math.min(bounds.totalBytes - before.bytes, await diskRoom());
   if (writes && (room <= 0 || before.overflow !== undefined))
@@ -83,7 +85,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
       (await findBreach(sessionDir, { ...bounds, totalBytes: bounds.totalBytes - 1 }, before.files)) ??
       hostDiskFull(bounds.hostReserveBytes)
     );
-  // A wrapper that cannot start the program would only answer with an exit code of its own.
+  // Check the program first, because a wrapper that cannot start it would only return an exit code of its own.
   await access(request.inner ?? request.program, constants.X_OK).catch((error: NodeJS.ErrnoException) => {
     throw unavailable(name, error.code);
   });
@@ -123,7 +125,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
     services.guardian,
   );
   for (const end of ends) end();
-  // The job's own fault, which must not withdraw the tasks of the host.
+  // Overlong arguments are the job's own fault, so the error must not make the host withdraw its tasks.
   if (outcome.kind === 'not_started' && outcome.code === 'E2BIG')
     throw new TaskError('argv_not_allowed', `the arguments of ${name} are too long for this system; split the work`);
   if (outcome.kind === 'not_started') throw unavailable(name, outcome.code, outcome);
@@ -133,8 +135,8 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
   await run.waitForDisks?.();
   if (breach === undefined && outcome.stopped === null && outcome.exitCode === KILLED) breach = killedError(name);
   if (breach === undefined && writes) {
-    // The program may end between two looks, or at the kernel's limit for a file. A file that met that limit has just
-    // its size.
+    // Check the limits once more, because the program may end between two polls, or at the kernel's file size limit. A
+    // file that hit that limit has exactly its size, so the limits are one byte lower after a failure.
     const met = outcome.exitCode === 0 ? 0 : 1;
     const { fileBytes, totalBytes } = bounds;
     const tight = { ...bounds, fileBytes: fileBytes - met, totalBytes: totalBytes - met };
@@ -155,7 +157,10 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
   return outcome;
 }
 
-/** After SIGTERM an encoder first finishes its buffered frames. A cancelled op needs none, and a hand-back waits for it. */
+/**
+ * Kills a cancelled op's program after a short delay. After SIGTERM an encoder first finishes its buffered frames,
+ * which a cancelled op does not need, and which would delay a hand-back.
+ */
 function killWhenCancelled(signal: AbortSignal, tree: ProcessTree): () => void {
   let timer: NodeJS.Timeout | undefined;
   const onAbort = (): void => {

@@ -6,7 +6,7 @@ import type { ResourceBreach } from './resource-watch.js';
 /** The `reason` in the details of a `memory_limit`. A watch chooses its next step by it. */
 type MemoryReason = 'own_bound' | 'shared_bound' | 'killed';
 
-/** The error for the program `name`, which has exceeded a limit of `executor`. */
+/** Builds the error for the program `name`, which has exceeded a limit of `executor`. */
 export function breachError(name: string, breach: ResourceBreach, executor: string | undefined): TaskError {
   const { bound, used, allowed, isShared } = breach;
   const table = executor === undefined ? 'its [[executor]]' : `the [[executor]] with name = "${executor}"`;
@@ -33,7 +33,7 @@ export function describeSharedBreach(name: string, { used, allowed, sparesLarger
     : `${name} was the largest of the programs that ${excess}`;
 }
 
-/** The error of a program that has died of a SIGKILL which its executor did not send. */
+/** Builds the error for a program that died of a SIGKILL which its executor did not send. */
 export function killedError(name: string): TaskError {
   const remedy = 'close other programs on the host, or use fewer or smaller inputs at a time';
   return memoryError('killed', `${name} was killed, most likely because memory ran out; ${remedy}`);

@@ -23,16 +23,16 @@ export interface ResourceBounds {
 
 /** The bounds of one program, where they are not those of the watch. Either may be infinite. */
 export interface ProgramLimits extends Pick<ResourceBounds, 'memoryBytes' | 'tasks'> {
-  /** The size of its files that lie in memory. */
+  /** Returns the size of the program's files in memory. */
   readonly fileBytes?: () => number;
 }
 
-/** Which bound was crossed, and by how much. */
+/** A limit violation: which limit was exceeded, and by how much. */
 export interface ResourceBreach {
   readonly bound: 'memory' | 'tasks';
   readonly used: number;
   readonly allowed: number;
-  /** It is the bound of all programs, and `used` is their sum. */
+  /** True if the limit is the one that all programs share, in which case `used` is their sum. */
   readonly isShared?: boolean;
   /** The program was killed in place of a larger one, which began earlier. */
   readonly sparesLarger?: boolean;
@@ -40,24 +40,30 @@ export interface ResourceBreach {
 
 /** A program of an executor whose jobs can wait for memory. */
 export interface MemoryCompetitor {
-  /** The id of its local job, for the log. */
+  /** The id of the program's local job, for the log. */
   readonly jobId?: string | undefined;
-  /** Undefined if its job never starts over. */
+  /** The restart status of the program's job, or undefined if the job never starts over. */
   readonly restart?: RestartStatus | undefined;
   /** Called at each poll with the program's memory, and with the sum of all other competitors. */
   onMeasured(ownBytes: number, othersBytes: number): void;
 }
 
-/** Half of the memory for one op, three quarters for all together. A larger `memoryBytes` also raises the bound of all. */
+/**
+ * Returns the limits: by default half of the memory for one op, and three quarters for all ops together. A larger
+ * `memoryBytes` also raises the shared limit.
+ */
 export function resourceBounds(memoryBytes = Math.floor(hostMemoryBytes() / 2), tasks = 2_048): ResourceBounds {
   return { memoryBytes, tasks, allMemoryBytes: Math.max(memoryBytes, Math.floor(hostMemoryBytes() * 0.75)) };
 }
 
-/** Without /proc each look starts ps(1). */
-const LOOK_MS = process.platform === 'linux' ? 250 : 1_000;
-/** In polls. A process can open a session without a new pid, and that session needs its priority. */
+/** Polls are rarer without /proc, where each one starts ps(1). */
+const POLL_MS = process.platform === 'linux' ? 250 : 1_000;
+/** The maximum polls between two scans. A new session needs its priority lowered, and can start without a new pid. */
 const SCAN_EVERY = 8;
-/** In polls. Reading every process of the host takes CPU from the encoder, so other scans read only ours and new ones. */
+/**
+ * The polls between two scans of all the host's processes. Those take CPU from the encoder, so other scans read only
+ * our processes and new ones.
+ */
 const FULL_SCAN_EVERY = 240;
 
 interface Watched {
@@ -67,13 +73,13 @@ interface Watched {
   readonly gauge: MemoryGauge;
   readonly startedAt: number;
   readonly competitor: MemoryCompetitor | undefined;
-  /** As of the last scan. */
+  /** The tree's processes as of the last scan. */
   members: readonly number[];
   threads: number;
   onBreach(breach: ResourceBreach): void;
 }
 
-/** Watches all programs of one executor with a single look at the process table. */
+/** Watches all programs of one executor, with one scan of the process table for all of them. */
 export class ResourceWatch {
   readonly #watched = new Set<Watched>();
   readonly #ownStart = processMark(process.pid);
@@ -83,14 +89,17 @@ export class ResourceWatch {
   readonly #unrelated = new Set<number>();
   #timer: NodeJS.Timeout | undefined;
 
-  /** @param onSharedBreach called for each program that is killed because of the bound of all */
+  /** @param onSharedBreach called for each program that is killed because of the shared memory limit */
   constructor(
     readonly bounds: ResourceBounds,
     private readonly priority: Priority = 'low',
     private readonly onSharedBreach?: (breach: ResourceBreach, jobId: string | undefined) => void,
   ) {}
 
-  /** Watches a program and all that it starts. Returns a function that ends this; `onBreach` is called at most once. */
+  /**
+   * Watches a program and all that it starts. Returns a function that ends the watch; `onBreach` is called at most
+   * once.
+   */
   watch(
     tree: ProcessTree,
     onBreach: (breach: ResourceBreach) => void,
@@ -112,7 +121,7 @@ export class ResourceWatch {
     this.#watched.add(watched);
     this.#unrelated.clear();
     this.#lastPids = [0, 0];
-    this.#timer ??= setInterval(() => this.#poll(), LOOK_MS);
+    this.#timer ??= setInterval(() => this.#poll(), POLL_MS);
     return () => this.#end(watched);
   }
 
@@ -124,8 +133,8 @@ export class ResourceWatch {
   }
 
   /**
-   * A tree gains a process or thread only with a new pid. Each new pid is read at two polls, because a process shows no
-   * marker while it starts a program.
+   * Scans if needed, and enforces the limits. A tree gains a process or thread only with a new pid. Each new pid is
+   * read at two polls, because a process shows no marker while it starts a program.
    */
   #poll(): void {
     this.#polls += 1;
@@ -198,7 +207,7 @@ export class ResourceWatch {
     const largest = largestOf(programs);
     const victim = chooseVictim(programs);
     if (used <= allowed || largest === undefined || victim === undefined) return;
-    // It may have crossed its own bound since that was checked.
+    // The largest program may have exceeded its own limit since that was checked.
     const own = largest.watched.limits.memoryBytes;
     if (largest.bytes > own) {
       this.#report(largest.watched, { bound: 'memory', used: largest.bytes, allowed: own });

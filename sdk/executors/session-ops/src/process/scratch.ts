@@ -1,7 +1,7 @@
 /**
- * The private folder of one executor process, for its own small files. It lies below a folder that only this user can
- * enter, so no other user can put anything there. A killed executor leaves its folder behind; the next one
- * in the same PID namespace removes it.
+ * Creates the private folder of one executor process, for its own small files. It lies below a folder that only this
+ * user can enter, so no other user can put anything there. A killed executor leaves its folder behind; the next one in
+ * the same PID namespace removes it.
  */
 import { mkdtemp, readdir } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -26,14 +26,17 @@ export async function openScratch(
 ): Promise<string> {
   const base = privateBase(variables);
   if (base !== undefined) await sweepScratch(base, name);
-  // Without a folder of our own the random name is enough, but then nothing is ever swept.
+  // Without a private base folder, the random name is safe enough, but abandoned folders are never removed.
   const [folder, prefix] = base === undefined ? [tmpdir(), `reelhost-${name}-`] : [base, `${name}-`];
   return mkdtemp(
     join(folder, `${prefix}${process.pid}-${processMark(process.pid) ?? UNKNOWN_START}-ns${pidNamespace()}-`),
   );
 }
 
-/** A logout removes `XDG_RUNTIME_DIR`, so that is only for a host whose temporary folder is full or read-only. */
+/**
+ * Returns the base folder. A logout removes `XDG_RUNTIME_DIR`, so it is used only if the temporary folder is full or
+ * read-only.
+ */
 function privateBase(variables: Readonly<Record<string, string | undefined>>): string | undefined {
   const runtime = variables['XDG_RUNTIME_DIR'] ?? '';
   const needsRuntime = runtime.startsWith('/') && !hasRoom(tmpdir());
@@ -43,7 +46,7 @@ function privateBase(variables: Readonly<Record<string, string | undefined>>): s
 async function sweepScratch(base: string, executor: string): Promise<void> {
   if (process.platform !== 'linux') return;
   for (const name of await readdir(base)) {
-    // An executor without /proc names no number. Its pid means nothing here either.
+    // Skip folders from other pid namespaces, and from executors without /proc, because their pids mean nothing here.
     if (isOtherPidNamespace(/-ns(\d*)-/.exec(name)?.[1])) continue;
     const [pid, started] = name.startsWith(`${executor}-`) ? name.slice(executor.length + 1).split('-') : [];
     if (pid === undefined || started === undefined) continue;

@@ -12,10 +12,13 @@ import { kill } from './marker.js';
 type ScriptEnd = Awaited<ReturnType<typeof runScript>>;
 
 const IDLE_MS = 1_000;
-/** The shell reads byte by byte, so a new one is faster for more. */
+/** A longer request runs in a new shell, which is faster, because a pooled shell reads byte by byte. */
 const MAX_REQUEST_CHARACTERS = 4_096;
 
-/** A request is the number of arguments and then each on a line. The reply is the script's errors, NUL and its exit code. */
+/**
+ * Wraps a script in a request loop. A request is the number of arguments, and then each argument on a line. The reply
+ * is the script's standard error, NUL and its exit code.
+ */
 function serving(script: string): string {
   return `while IFS= read -r count; do
   set --
@@ -42,7 +45,7 @@ export class ScriptPool {
     this.#idle.delete(shell);
     clearTimeout(shell.idleTimer);
     const end = await shell.ask(request, signal);
-    // It may have been killed while it was idle, which is no failure of the script.
+    // A pooled shell may have been killed while it was idle, so run the script again in a new one.
     if (end.exitCode === null && kept !== undefined) return runScript(script, args, signal);
     this.#idle.add(shell);
     shell.idleTimer = setTimeout(() => {
@@ -62,7 +65,7 @@ class Shell {
 
   constructor(readonly script: string) {
     const env = { PATH: systemPath(), LC_ALL: 'C' };
-    // In a group of its own, so that an abort reaches the script's processes too.
+    // The shell gets a process group of its own, so that an abort reaches the script's processes too.
     this.#child = spawn('/bin/sh', ['-c', serving(script), 'sh'], {
       cwd: '/',
       env,
@@ -101,7 +104,7 @@ class Shell {
     }
   }
 
-  /** The shell exits at the end of its input, so also when this process dies. */
+  /** Closes the shell's input, at whose end it exits. It therefore also exits when this process dies. */
   close(): void {
     this.#child.stdin?.destroy();
     this.#child.stderr?.destroy();

@@ -33,7 +33,7 @@ it('a program whose progress is hidden still reports its suspension', () => {
   ]);
 });
 
-it('lets no late pace hide the reason of a hold', () => {
+it('drops the pace of a late report while the job is suspended, so that the reason stays visible', () => {
   const late = { stage: 'ffmpeg', pace: { speed: 2 } };
   expect(passed(holdAware, [late, PAUSED, late]).map(({ pace }) => pace)).toEqual([late.pace, undefined, undefined]);
 });

@@ -12,15 +12,17 @@ import type { ProgressReport } from '@reelhost/sdk';
 import { suspendTree } from './pipe-writers.js';
 import { continueTree, hasStoppedMember, type ProcessTree } from './process-tree.js';
 
-/** Corrects a report that another program of the same job has replaced. */
-const TELL_EVERY_MS = 10_000;
-/** How often the bridge's status file is read while the gate holds an op. */
+/** How often a suspension is reported again, because another program of the same job may have replaced the report. */
+const REPORT_EVERY_MS = 10_000;
+/** How often the bridge's status file is read while a pause applies to a gateway's op. */
 const BRIDGE_POLL_MS = 250;
-/** After a resume, the pauses between the checks for stopped processes double from the first to the last. */
+/** After a resume, the delay between the checks for stopped processes doubles from the first value to the last. */
 const FIRST_RECHECK_MS = 100;
 const LAST_RECHECK_MS = 12_800;
 const PARTLY_PAUSED = 'partly paused';
-/** Some processes are stopped already, so the job's timeout stands still, but it does not count as suspended yet. */
+/**
+ * The stage while only some processes are stopped. The job's timeout is paused, but it does not count as suspended yet.
+ */
 const PAUSING = 'pausing';
 
 type Progress = (report: ProgressReport) => void;
@@ -33,9 +35,9 @@ interface HeldProgram {
     readonly jobId?: string | undefined;
     readonly progress: Progress;
   };
-  /** Null while it runs. */
+  /** When the program was suspended, or null while it runs. */
   heldSince: number | null;
-  /** The sum of the earlier holds. */
+  /** The total duration of the earlier suspensions. */
   excusedMs: number;
   endChecks?: () => void;
   poll?: NodeJS.Timeout;
@@ -43,13 +45,16 @@ interface HeldProgram {
   recheck?: NodeJS.Timeout;
 }
 
-/** Holds all programs of one executor. */
+/** Suspends and resumes all programs of one executor. */
 export class WorkHold {
   readonly #programs = new Set<HeldProgram>();
   #stateDir: string | undefined;
   #gate = OPEN_GATE;
 
-  /** Follows the gate of a host, if there is one. Returns a function that ends this. */
+  /**
+   * Follows the host's gate, which says whether work may run, if `stateDir` is set. Returns a function that stops
+   * following.
+   */
   follow(stateDir: string | undefined): () => void {
     if (stateDir === undefined) return () => undefined;
     this.#stateDir = stateDir;
@@ -68,13 +73,13 @@ export class WorkHold {
     return this.#gate.holdsRunning ? { ...reportOf(this.#gate, []), held: true } : undefined;
   }
 
-  /** The gate has changed. */
+  /** Suspends or resumes the programs after the gate has changed. */
   apply(gate: WorkGate): void {
     this.#gate = gate;
     for (const program of this.#programs) this.#apply(program);
   }
 
-  /** Holds a program whenever the gate says so. Returns a function that ends this. */
+  /** Suspends a program whenever the gate requires it. Returns a function that unregisters the program. */
   attend(tree: ProcessTree, run: HeldProgram['run']): () => void {
     const program: HeldProgram = { tree, run, heldSince: null, excusedMs: 0 };
     tree.excusedMs = () => excusedMs(program);
@@ -95,7 +100,7 @@ export class WorkHold {
 
   #apply(program: HeldProgram): void {
     const { tree, run } = program;
-    // The reason in the report may have changed.
+    // End a current suspension even if it is to continue, because the reason in its report may have changed.
     const wasHeld = endHold(program);
     const mustHold = this.#mustHold(program);
     if (this.#gate.holdsRunning && run.jobId !== undefined)
@@ -110,7 +115,7 @@ export class WorkHold {
         isReported = true;
         const report = { ...reportOf(this.#gate, running), held: true };
         run.progress(report);
-        program.tell = setInterval(() => run.progress(report), TELL_EVERY_MS);
+        program.tell = setInterval(() => run.progress(report), REPORT_EVERY_MS);
       });
       if (!isReported) run.progress({ stage: PAUSING, held: true });
     } else if (wasHeld) {
@@ -137,7 +142,7 @@ function runsOn(stateDir: string | undefined, jobId: string | undefined, gate: W
   }
 }
 
-/** @returns whether it was held */
+/** Stops a suspension's timers, and records its duration. @returns whether the program was suspended */
 function endHold(program: HeldProgram): boolean {
   clearInterval(program.poll);
   if (program.heldSince === null) return false;
@@ -148,7 +153,10 @@ function endHold(program: HeldProgram): boolean {
   return true;
 }
 
-/** A program such as `script` wakes to the news that its child was stopped, and then stops itself. */
+/**
+ * Resumes processes that stop again after a resume. A program such as `script` stops itself when it learns that its
+ * child was stopped.
+ */
 function keepRunning(program: HeldProgram, afterMs: number): void {
   program.recheck = setTimeout(() => {
     if (hasStoppedMember(program.tree)) continueTree(program.tree);
@@ -160,7 +168,10 @@ function excusedMs({ heldSince, excusedMs: earlier }: HeldProgram): number {
   return earlier + (heldSince === null ? 0 : awakeClock.now() - heldSince);
 }
 
-/** Only the stage `paused` marks a job as suspended. `running`: the names of the processes that refused the signal. */
+/**
+ * Builds the report of a suspension. `running` names the processes that could not be stopped. Only the stage `paused`
+ * marks a job as suspended.
+ */
 function reportOf(gate: WorkGate, running: readonly string[]): ProgressReport {
   if (running.length > 0)
     return { stage: PARTLY_PAUSED, detail: `no permission to suspend ${[...new Set(running)].join(', ')}` };
@@ -173,8 +184,8 @@ function isHoldReport({ stage, coordinating }: ProgressReport): boolean {
 }
 
 /**
- * The progress of one job. While it is suspended, every report says so and keeps the last percentage. Otherwise output
- * that was still in a pipe would restart the job's timeout.
+ * Wraps the progress callback of one job. While the job is suspended, every report says so and keeps the last
+ * percentage. Otherwise output that was still in a pipe would restart the job's timeout.
  */
 export function holdAware(progress: Progress): Progress {
   let hold: ProgressReport | undefined;
@@ -182,13 +193,13 @@ export function holdAware(progress: Progress): Progress {
   return (report) => {
     if (isHoldReport(report)) hold = report.stage === 'resumed' ? undefined : report;
     else percent = report.percent;
-    // A pace would be shown in place of the hold's reason.
+    // Drop the pace during a suspension, because it would be shown in place of the reason.
     const { pace: _, ...withoutPace } = report;
     progress({ ...(hold === undefined ? report : withoutPace), ...hold, ...(percent !== undefined && { percent }) });
   };
 }
 
-/** For a program whose own progress is not that of the job. */
+/** Passes on only reports about suspensions. Use it for a program whose own progress is not that of the job. */
 export function onlyHolds(progress: Progress): Progress {
   return (report) => {
     if (isHoldReport(report)) progress(report);

@@ -1,8 +1,8 @@
-/** The commands that give this host a usable sandbox. `root` precedes every path, for tests. */
+/** Suggests the commands that give this host a usable sandbox. Tests pass `root`, which is put before every path. */
 import { existsSync, readFileSync } from 'node:fs';
 import { systemFolders } from '@reelhost/daemon/internal';
 
-/** By the IDs of os-release(5). */
+/** The command that installs a package, by the distribution's ID in os-release(5). */
 export const INSTALLERS: Readonly<Record<string, string>> = {
   debian: 'sudo apt install',
   fedora: 'sudo dnf install',
@@ -11,7 +11,7 @@ export const INSTALLERS: Readonly<Record<string, string>> = {
 };
 const APPARMOR_PROFILE = 'bwrap-userns-restrict';
 
-/** Names what stands in the way of a sandbox. `hasLandlock`: whether the profile can use that mechanism too. */
+/** Returns advice on what prevents a sandbox. `hasLandlock` says whether the profile can use Landlock too. */
 export function sandboxAdvice(platform: NodeJS.Platform = process.platform, root = '', hasLandlock = true): string {
   if (platform === 'darwin') return 'the macOS sandbox is untested; please report the output of "reelhost doctor"';
   if (platform !== 'linux') return 'there is no sandbox for this system';
@@ -48,7 +48,7 @@ export function sandboxAdvice(platform: NodeJS.Platform = process.platform, root
   );
 }
 
-/** The distribution, as a key of {@link INSTALLERS}. */
+/** Returns the distribution's family, as a key of {@link INSTALLERS}. */
 export function familyOf(root: string): string | undefined {
   const lines = textOf(`${root}/etc/os-release`)
     .split('\n')

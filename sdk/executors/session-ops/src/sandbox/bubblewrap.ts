@@ -1,10 +1,10 @@
 /**
- * The sandbox that all profiles share: namespaces of its own for users, files, network, processes and IPC, made by
- * bubblewrap without privileges. A program has no network, no capabilities and a read-only root. A profile adds the
+ * Builds the sandbox that all profiles share: namespaces of its own for users, files, network, processes and IPC, made
+ * by bubblewrap without privileges. A program has no network, no capabilities and a read-only root. A profile adds the
  * mounts and the call filter.
  *
  * The options go through a pipe and not through the command line, because a child can read the command line of its
- * process 1: it would name the owner's folders.
+ * process 1, which would name the owner's folders.
  */
 import { lstatSync, readlinkSync } from 'node:fs';
 import { release } from 'node:os';
@@ -13,13 +13,13 @@ import { PRLIMIT } from '../process/kernel-limits.js';
 
 /** What the bubblewrap and the kernel of this host can do. */
 export interface BubblewrapOptions {
-  /** Whether its version knows `--disable-userns` and `--size` (0.8). */
+  /** Whether bubblewrap supports `--disable-userns` and `--size`, as it does from version 0.8. */
   disableUserns: boolean;
-  /** Most processes and threads, where the kernel counts them per namespace. */
+  /** The maximum number of processes and threads, if the kernel counts them per namespace. */
   processes: number | undefined;
 }
 
-/** What one kind of program gets. */
+/** The mounts and the call filter for one kind of program. */
 export interface Profile {
   /** Options of bubblewrap, in their order. */
   readonly words: readonly string[];
@@ -66,7 +66,7 @@ export function confined(
   };
 }
 
-/** The options of a host whose `bwrap --help` has printed `help`. */
+/** Derives the host's options from `help`, the output of `bwrap --help`. */
 export function bubblewrapOptions(help: string, processes: number | undefined): BubblewrapOptions {
   // Linux 5.14 and later count processes per user namespace. Before, all processes of the user would count.
   const [major = 0, minor = 0] = release().split('.').map(Number);
@@ -74,7 +74,7 @@ export function bubblewrapOptions(help: string, processes: number | undefined): 
   return { disableUserns: help.includes('--disable-userns'), processes: countsPerNamespace ? processes : undefined };
 }
 
-/** An empty, writable folder in memory. */
+/** Returns the options for an empty, writable folder in memory. */
 export function memoryFolder(path: string, bytes: number, { disableUserns }: BubblewrapOptions): string[] {
   return [...(disableUserns ? ['--size', String(bytes)] : []), '--tmpfs', path];
 }
@@ -93,8 +93,8 @@ export function systemMounts(folders: readonly string[]): string[] {
 }
 
 /**
- * Finds a program that confines others, in system folders only: a sandbox found on an odd PATH is no sandbox.
- * REELHOST_SANDBOX_PATH adds a folder, for tests and odd systems.
+ * Finds a program that confines others, in system folders only, because one from an arbitrary PATH cannot be trusted.
+ * REELHOST_SANDBOX_PATH adds a folder, for tests and unusual systems.
  */
 export function sandboxProgram(name: string, env: NodeJS.ProcessEnv = process.env): string | undefined {
   const extra = env['REELHOST_SANDBOX_PATH'];

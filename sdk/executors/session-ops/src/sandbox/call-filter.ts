@@ -6,13 +6,13 @@
  */
 import { ARCHITECTURES, type Architecture } from './call-numbers.js';
 
-/** Operation, how many to skip when true, when false, operand: the kernel's `struct sock_filter`. */
+/** The kernel's `struct sock_filter`: an operation, the instructions to skip if true and if false, and an operand. */
 export type Instruction = readonly [code: number, ifTrue: number, ifFalse: number, operand: number];
 
 const ERRNO = 0x0005_0000;
 const EACCES = 13;
 
-/** The operations and answers of a rule. `ARGUMENTS_AT` is a place in the kernel's `struct seccomp_data`. */
+/** The operations and return values of a rule. `ARGUMENTS_AT` is an offset in the kernel's `struct seccomp_data`. */
 export const BPF = {
   LOAD: 0x20,
   JUMP_IF_EQUAL: 0x15,
@@ -33,8 +33,8 @@ const KILL_PROCESS = 0x8000_0000;
 const X32_FROM = 0x4000_0000;
 
 /**
- * The bytes of a filter for `architecture` (Node's `process.arch`), or undefined if its calls are not known here. The
- * rules start with the call's number loaded. A call that passes them all is allowed.
+ * Returns the bytes of a filter for `architecture` (Node's `process.arch`), or undefined if its calls are not known
+ * here. The rules start with the call's number loaded. A call that passes them all is allowed.
  */
 export function callFilter(
   architecture: string,

@@ -1,4 +1,4 @@
-/** The numbers of the system calls that the profiles filter, for each architecture. */
+/** Lists the numbers of the system calls that the profiles filter, for each architecture. */
 
 /** What a filter refuses: calls by name. */
 export type RefusedCall =
@@ -113,8 +113,8 @@ const GENERIC_CALLS: Omit<Architecture, 'audit'> = {
 };
 
 /**
- * By Node's name of the architecture. Others get no filter: their numbers, or a call that multiplexes sockets, would
- * have to be known first.
+ * The known architectures, by Node's name. Others get no filter, because their call numbers, and any call that
+ * multiplexes sockets, are not known here.
  */
 export const ARCHITECTURES: Readonly<Record<string, Architecture>> = {
   x64: {

@@ -1,4 +1,4 @@
-/** What connects a run to the sandbox around its program. */
+/** Connects a run to the sandbox around its program. */
 import type { Duplex } from 'node:stream';
 import { setTimeout as wait } from 'node:timers/promises';
 import { hasProcessEnded } from '@reelhost/daemon/platform';
@@ -10,7 +10,10 @@ export const SANDBOX_FDS = { info: 5, channel: 6, files: 7 } as const;
 /** The kernel needs a moment to take a sandbox down. If it takes longer, the run looks for processes that are left. */
 const TAKE_DOWN_MS = 100;
 
-/** It excludes `onProgress`, which has the same descriptor as `info`. */
+/**
+ * The files and sockets that a sandbox receives. A run cannot also have `onProgress`, which uses the descriptor of
+ * `info`.
+ */
 export interface SandboxLink {
   /** Descriptors of this process that the child gets, or bytes that it reads from a pipe. */
   readonly files: readonly (number | Uint8Array)[];
@@ -18,7 +21,7 @@ export interface SandboxLink {
   attend(info: Duplex, channel: Duplex, tree: ProcessTree): void;
 }
 
-/** Whether the sandbox ends by itself. No process of a PID namespace outlives the first one. */
+/** Waits briefly, and returns whether the sandbox has ended. No process of a PID namespace outlives the first one. */
 export async function isTakenDown({ pid, start }: NonNullable<ProcessTree['init']>): Promise<boolean> {
   const until = performance.now() + TAKE_DOWN_MS;
   while (!hasProcessEnded(pid, start)) {

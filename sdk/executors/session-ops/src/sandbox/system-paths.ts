@@ -1,8 +1,11 @@
-/** The parts of the system that every confined program may read. The mechanisms share these lists, so that it behaves alike in each. */
+/**
+ * Lists the parts of the system that every confined program may read. All sandbox mechanisms share these lists, so that
+ * a program behaves alike in each.
+ */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
-/** Linux: where shared libraries are. */
+/** The folders of shared libraries on Linux. */
 export const LIBRARY_FOLDERS: readonly string[] = [
   '/usr/lib',
   '/usr/lib32',
@@ -15,7 +18,7 @@ export const LIBRARY_FOLDERS: readonly string[] = [
   '/usr/local/lib64',
 ];
 
-/** Linux: data that the loader and the libraries read. Any of it may be missing. */
+/** The data that the loader and the libraries read on Linux. Any of it may be missing. */
 export const SYSTEM_DATA: readonly string[] = [
   '/etc/ld.so.cache',
   '/etc/ld.so.conf',
@@ -31,7 +34,7 @@ export const SYSTEM_DATA: readonly string[] = [
 /** Package managers that keep programs together with their libraries, and nothing private. */
 export const STORES: readonly string[] = ['/nix/store', '/gnu/store', '/home/linuxbrew/.linuxbrew'];
 
-/** The package store that holds `program`, or else the library folders beside its `bin`. */
+/** Returns the package store that holds `program`, or else the library folders beside its `bin`. */
 export function librariesOf(program: string): string[] {
   const store = STORES.find((each) => program.startsWith(`${each}/`));
   if (store !== undefined) return [store];

@@ -15,39 +15,44 @@ import { probeWrite } from './write-probe.js';
 /** The bounds of one session. `fileBytes` is that of a single file. */
 export interface SessionBounds {
   readonly totalBytes: number;
-  /** No option raises `totalBytes`. */
+  /** True if no option raises `totalBytes`, so that the error suggests none. */
   readonly isTotalFixed?: boolean;
   readonly fileBytes: number;
   readonly entries: number;
-  /** Free space on the disk that belongs to the host. */
+  /** The bytes of free disk space that are reserved for the host. */
   readonly hostReserveBytes: number;
   readonly cache?: SourceCache | undefined;
-  /** The folder is in the host's own state and not on a user's mount, so a running check may use synchronous calls. */
+  /**
+   * True if the folder is in the host's own state and not on a user's mount, so `checkRunning` may use synchronous
+   * calls.
+   */
   readonly isOwnFolder?: boolean;
-  /** Precedes each running check, which is skipped if this gives false. */
+  /** Called before each periodic check, which is skipped if this returns false. */
   readonly mayExceedBounds?: (() => Promise<boolean>) | undefined;
 }
 
 /** What lies in a session directory. */
 export interface DiskUsage {
   bytes: number;
-  /** The part of `bytes` behind the ends of files, as far as XFS may have preallocated it. */
+  /** The part of `bytes` beyond the ends of files that XFS may have preallocated. */
   preallocatedBytes: number;
   /** The length of the largest file. */
   largestBytes: number;
   /** Sizes of all files by path, see {@link TreeEntry}. A folder has 0. */
   readonly files: ReadonlyMap<string, number>;
-  /** Too many entries, or folders nested too deep: the rest was not looked at. */
+  /** Set if the walk stopped early, because there were too many entries, or folders were nested too deep. */
   overflow: 'entries' | 'depth' | undefined;
 }
 
 export { MAX_DEPTH };
-/** How often a session is looked at while a program runs. */
+/** The shortest interval between two checks of a session while a program runs. */
 export const WATCH_MS = 500;
-/** Far from every bound, the next check may wait as long as a program at these rates needs to reach one. */
+/**
+ * The fastest assumed write rates. The next check may wait as long as a program at these rates needs to reach a limit.
+ */
 const FASTEST = { bytesPerMs: 4 * 2 ** 20, entriesPerMs: 50 };
 const MAX_WATCH_MS = 2_000;
-/** Btrfs needs two commits to free a file that was being written. */
+/** How often to wait for freed space. Btrfs needs two commits to free a file that was being written. */
 const MAX_SETTLES = 2;
 /** XFS preallocates up to twice the length of a growing file, and frees the rest when the file is closed. */
 const PREALLOCATION = { leastBytes: 64 * 1024, factor: 2 };
@@ -71,8 +76,8 @@ export async function measure(root: string, maxEntries: number, isOwnFolder = fa
 }
 
 /**
- * Bytes that may still be written to the disk before the host's reserve is touched. `cache` counts as free. Before it
- * returns less than `wantedBytes`, it waits for the space of files that any process has just removed.
+ * Returns the disk space that is free beyond the host's reserve. `cache` counts as free. Before it returns less than
+ * `wantedBytes`, it waits for the space of files that any process has just removed.
  */
 export async function hostRoom(
   root: string,
@@ -93,8 +98,8 @@ export async function refusesWrites(root: string): Promise<boolean> {
 }
 
 /**
- * The error of a session that is beyond a bound, or undefined. `before` are its files at the start: only one that grew
- * can be too large.
+ * Returns the error for a session that exceeds a limit, or undefined. `before` has the file sizes at the start, because
+ * only a file that has grown can be too large.
  */
 export async function findBreach(
   root: string,
@@ -122,7 +127,7 @@ export async function checkRunning(
   // XFS may have preallocated more since the walk.
   if (roomBytes < 0 && isXfs) roomBytes += (await measure(root, bounds.entries)).preallocatedBytes - spareBytes;
   if (roomBytes < 0) return hostDiskFull(bounds.hostReserveBytes);
-  // Without the source cache, whose eviction takes time.
+  // Do not count the source cache as free here, because evicting it takes time.
   const freeNowBytes = freeBytes - bounds.hostReserveBytes;
   const bytesLeft = Math.min(freeNowBytes, bounds.totalBytes - usage.bytes, bounds.fileBytes - usage.largestBytes);
   const safeMs = Math.min(bytesLeft / FASTEST.bytesPerMs, (bounds.entries - usage.files.size) / FASTEST.entriesPerMs);
@@ -145,7 +150,10 @@ function breachOf(usage: DiskUsage, bounds: SessionBounds, before: ReadonlyMap<s
   return undefined;
 }
 
-/** The disk, not the session, is full. It may have room later. A local run keeps no reserve, and has no session. */
+/**
+ * Builds the error for a full disk, which is retryable, unlike a full session. A local run has no session, and passes a
+ * reserve of 0.
+ */
 export function hostDiskFull(reserveBytes: number): TaskError {
   const message =
     reserveBytes === 0
@@ -159,9 +167,9 @@ function tooManyEntries(overflow: 'entries' | 'depth', bounds: SessionBounds): T
   return new TaskError('disk_full', `the session has more than ${bound}`, { details: { reason: 'too_many_files' } });
 }
 
-/** Removes new folders, and files that are new or larger than before, so that the session has room again. */
+/** Removes new folders, and files that are new or larger than before, so that the session has space again. */
 export async function removeGrown(root: string, before: ReadonlyMap<string, number>): Promise<void> {
-  // Empty folders go at once. The others go one at a time, because each removal opens many.
+  // Empty folders are removed in parallel, and the others one at a time, because each removal opens many descriptors.
   let folders = Promise.resolve();
   const remove = async ({ path, at, stats }: TreeEntry): Promise<void> => {
     if (!stats.isDirectory()) {
@@ -176,7 +184,7 @@ export async function removeGrown(root: string, before: ReadonlyMap<string, numb
   await walkSession(root, { entries: Number.POSITIVE_INFINITY, depth: MAX_DEPTH }, remove);
 }
 
-/** Looks at the session until `stop` is called. `onBreach` is called at most once. */
+/** Checks the session periodically until `stop` is called. `onBreach` is called at most once. */
 export function watchSession(
   root: string,
   bounds: SessionBounds,
@@ -187,15 +195,15 @@ export function watchSession(
   let timer: NodeJS.Timeout;
   const check = async (): Promise<TaskError | number> =>
     (await bounds.mayExceedBounds?.()) === false ? MAX_WATCH_MS : checkRunning(root, bounds, before);
-  const look = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     const startedAt = performance.now();
     const found = await check().catch(() => WATCH_MS);
     if (isStopped) return;
     if (typeof found !== 'number') return onBreach(found);
-    // A tree of very many files is looked at less often, so that looking never takes more than a fifth of the time.
-    timer = setTimeout(() => void look(), Math.max(found, (performance.now() - startedAt) * 4));
+    // A very large tree is checked less often, so that the checks take at most a fifth of the time.
+    timer = setTimeout(() => void poll(), Math.max(found, (performance.now() - startedAt) * 4));
   };
-  timer = setTimeout(() => void look(), WATCH_MS);
+  timer = setTimeout(() => void poll(), WATCH_MS);
   return {
     stop() {
       isStopped = true;

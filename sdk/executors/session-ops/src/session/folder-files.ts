@@ -1,6 +1,6 @@
 /**
- * The files of a session in a folder on the host. No link is followed but that of a pin; see the SDK's Workspace for the rules of
- * paths.
+ * Implements a session's files in a folder on the host. It follows no link except that of a pin; see the SDK's
+ * Workspace for the rules of paths.
  */
 import { randomBytes } from 'node:crypto';
 import { constants, lstatSync, rmSync, writeFileSync } from 'node:fs';
@@ -29,8 +29,8 @@ import {
   sessionNames,
 } from './session-path.js';
 
-/** Exists at the top of a session while a download runs, so that no op has to search the session for partial files. */
-const DOWNLOAD_MARK = `${RESERVED_PREFIX}pending`;
+/** A marker file at the top of a session while a download runs, so that ops need not search for partial files. */
+const DOWNLOAD_MARKER = `${RESERVED_PREFIX}pending`;
 /** How far the length of a file on XFS is set ahead of its data. */
 const LENGTH_STEP_BYTES = 64 * 1024 ** 2;
 
@@ -43,27 +43,27 @@ export interface FolderBounds {
   canPin?(): boolean;
 }
 
-/** An op that writes only through `target` can use these instead of walking the session. */
+/** Adds methods with which an op that writes only through `target` avoids walking the session. */
 export interface FolderFiles extends SessionFiles {
   /** Flushes each target, and the names that lead to it. Call it once all of them are finished. */
   flushTargets(): Promise<void>;
-  /** Whether a target was a pin before, or a new pin has got no name. */
+  /** Whether a target has replaced a pin, or a new pin was never linked into the session. */
   mayHaveUnusedPins(): boolean;
 }
 
-/** The files below `folder`, an absolute path. */
+/** Returns the session files below `folder`, which is an absolute path. */
 export function folderFiles(folder: string, bounds: FolderBounds): FolderFiles {
-  const mark = join(folder, DOWNLOAD_MARK);
+  const marker = join(folder, DOWNLOAD_MARKER);
   const targets: string[] = [];
   let downloads = 0;
   let loosePins = 0;
 
   async function marked<File extends Pick<IncomingFile, 'close'>>(begin: () => Promise<File>): Promise<File> {
-    if (!exists(mark)) writeFileSync(mark, '', { flag: 'wx', mode: 0o600 });
+    if (!exists(marker)) writeFileSync(marker, '', { flag: 'wx', mode: 0o600 });
     downloads += 1;
     const unmark = (): void => {
       downloads -= 1;
-      if (downloads === 0) rmSync(mark, { force: true });
+      if (downloads === 0) rmSync(marker, { force: true });
     };
     try {
       const file = await begin();
@@ -144,18 +144,21 @@ export function folderFiles(folder: string, bounds: FolderBounds): FolderFiles {
 
 /** Removes what a killed executor left of its downloads. Any executor may get the next op, so each op begins here. */
 export async function takeOverFolder(folder: string, maxFiles: number): Promise<void> {
-  if (!exists(join(folder, DOWNLOAD_MARK))) return;
+  if (!exists(join(folder, DOWNLOAD_MARKER))) return;
   await releaseUnusedPins(folder, maxFiles);
   await removePartials(folder, maxFiles);
 }
 
-/** A session runs one op at a time, so every partial file is abandoned. No op could name it. Returns what stays. */
+/**
+ * Removes all partial files, and returns the remaining usage. They are abandoned, because a session runs one op at a
+ * time, and no op may name one.
+ */
 async function removePartials(folder: string, maxFiles: number): Promise<DiskUsage> {
   const usage = await measure(folder, maxFiles);
   const partials = [...usage.files.keys()].filter((path) => basename(path).startsWith(RESERVED_PREFIX));
   if (partials.length === 0) return usage;
-  // The mark goes last, in case this executor is killed too. The walk gives names as bytes, unlike `folder`.
-  for (const path of [...partials.filter((each) => each !== DOWNLOAD_MARK), DOWNLOAD_MARK]) {
+  // Remove the marker last, in case this executor is killed too. The walk gives names as bytes, unlike `folder`.
+  for (const path of [...partials.filter((each) => each !== DOWNLOAD_MARKER), DOWNLOAD_MARKER]) {
     await removeTree(Buffer.concat([Buffer.from(`${folder}/`), Buffer.from(path, 'latin1')]));
   }
   return measure(folder, maxFiles);
@@ -184,7 +187,7 @@ export async function openFile(path: string): Promise<OutgoingFile> {
   };
 }
 
-/** Begins a file beside `path`, whose name it gets in the end. */
+/** Creates a temporary file beside `path`, which `finish` renames to `path`. */
 export async function newFile(path: string): Promise<IncomingFile> {
   const partial = partialBeside(path);
   const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
@@ -194,8 +197,8 @@ export async function newFile(path: string): Promise<IncomingFile> {
 }
 
 /**
- * A write at the end of a file makes XFS reserve as much again, which counts as used until the file is closed. A write
- * into a hole takes only its own blocks.
+ * Extends a file in steps ahead of its data. A write at the end of a file makes XFS reserve as much again, which counts
+ * as used until the file is closed. A write into a hole takes only its own blocks.
  */
 function withoutPreallocation(file: FileHandle, plain: IncomingFile): IncomingFile {
   let [length, end] = [0, 0];

@@ -1,7 +1,6 @@
 /**
- * Maps a session-relative path of an op to a real one. The confinement itself is the SDK's Workspace (text judged
- * first, then every component on disk); this file adds what belongs to media sessions: names of our own temporary files
- * are reserved.
+ * Maps an op's session-relative path to a real one. The SDK's Workspace confines it, by validating the text and then
+ * every component on disk. This file also reserves the names of our own temporary files.
  */
 import { lstat } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, normalize } from 'node:path';
@@ -12,8 +11,8 @@ import { TaskError, Workspace, type WorkspaceEntry } from '@reelhost/sdk';
 export const RESERVED_PREFIX = '.part-';
 
 /**
- * A job names its session directory, so the name is judged first. The directory must lie right in `sessionsDir`, the
- * folder that the broker named, and must belong to this user alone.
+ * Validates the session directory that a job names. The directory must lie directly in `sessionsDir`, the folder that
+ * the broker named, and must belong to this user alone.
  * @throws TaskError `invalid_path` for a directory elsewhere or of another user, `session_lost` when there is none
  */
 export async function checkSessionDir(root: string, sessionsDir: string | undefined): Promise<void> {
@@ -29,22 +28,25 @@ export async function checkSessionDir(root: string, sessionsDir: string | undefi
     throw new TaskError('invalid_path', 'the session directory belongs to another user, or others may write there');
 }
 
-/** What lies at a path, `missing` included. @throws TaskError `invalid_path`. */
+/** Returns what is at a path, which may be `missing`. @throws TaskError `invalid_path`. */
 export async function resolveSessionPath(root: string, path: unknown): Promise<WorkspaceEntry> {
   return workspaceFor(root, path).resolve(path);
 }
 
-/** A file that will be written: its folders are made (0700). @throws TaskError `invalid_path`. */
+/** Resolves a file that will be written, and creates its folders with mode 0700. @throws TaskError `invalid_path`. */
 export async function resolveTarget(root: string, path: unknown): Promise<WorkspaceEntry> {
   return workspaceFor(root, path).output(path);
 }
 
-/** A regular file that must exist. @throws TaskError `invalid_path`. */
+/** Resolves a regular file that must exist. @throws TaskError `invalid_path`. */
 export async function resolveFile(root: string, path: unknown): Promise<WorkspaceEntry> {
   return workspaceFor(root, path).input(path);
 }
 
-/** The pin behind a path, if it names a pinned source. The functions above refuse one. @throws TaskError `invalid_path` */
+/**
+ * Returns the pin behind a path, if it names a pinned source. The functions above reject such a path.
+ * @throws TaskError `invalid_path`
+ */
 export async function resolvePin(root: string, path: unknown): Promise<Pin | undefined> {
   const name = sessionNames(path).join('/');
   const pin = pinAt(root, name);
@@ -53,7 +55,8 @@ export async function resolvePin(root: string, path: unknown): Promise<Pin | und
 }
 
 /**
- * The names of a path from outside, decided from its text alone. Empty for the session directory itself.
+ * Validates the text of an untrusted path, and splits it into names. The list is empty for the session directory
+ * itself.
  * @throws TaskError `invalid_path`
  */
 export function sessionNames(path: unknown): string[] {

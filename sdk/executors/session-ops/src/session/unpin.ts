@@ -26,7 +26,7 @@ export async function unpin(run: OpRun, names: readonly string[]): Promise<void>
           await writeAll(copy, memory.subarray(0, bytesRead), at);
           at += bytesRead;
         }
-        // An earlier op has confirmed this file, and this op may fail before its own flush.
+        // Flush the copy, because an earlier op has confirmed this file, and this op may fail before its own flush.
         await copy.finish({ flush: true });
       } finally {
         await copy.close();
@@ -34,7 +34,7 @@ export async function unpin(run: OpRun, names: readonly string[]): Promise<void>
     } finally {
       await source.close();
     }
-    // The cache can now evict the entry, to make room for the next copy or for the program.
+    // The cache can now evict the entry, to free space for the next copy or for the program.
     await releaseUnusedPins(run.sessionDir, run.services.sessionMaxFiles);
   }
 }

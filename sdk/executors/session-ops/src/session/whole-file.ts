@@ -21,7 +21,7 @@ export async function readWhole(source: SourceFile, limit: number): Promise<Buff
   }
 }
 
-/** A reader sees the old file or the whole new one. */
+/** Writes a file atomically, so that a reader sees either the old file or the whole new one. */
 export async function writeWhole(target: TargetFile, bytes: Buffer): Promise<void> {
   const file = await target.create();
   try {

@@ -8,7 +8,9 @@ import { RESERVED_PREFIX } from './session-path.js';
 export const WRITE_PROBE_BYTES = 1 << 20;
 const WRITE_ERRORS = ['ENOSPC', 'EDQUOT', 'EROFS', 'EIO'] as const;
 
-/** The error with which a full, read-only or failing disk rejects {@link WRITE_PROBE_BYTES} more, or else undefined. */
+/**
+ * Returns the error with which a full, read-only or failing disk rejects {@link WRITE_PROBE_BYTES} more, or undefined.
+ */
 export async function probeWrite(folder: string): Promise<(typeof WRITE_ERRORS)[number] | undefined> {
   const path = join(folder, `${RESERVED_PREFIX}${randomUUID()}`);
   try {

@@ -1,4 +1,4 @@
-/** Memory for files that are read, passed on and checked in one pass. */
+/** Provides reusable memory blocks for files that are read, passed on and checked in one pass. */
 
 /** 4 MiB take a seventh less processor time than 1 MiB; 8 MiB save nothing more. */
 export const BLOCK_BYTES = 4 << 20;
@@ -11,7 +11,7 @@ export interface Block {
   free: Promise<unknown>;
 }
 
-/** The garbage collector does not count shared memory and would let it pile up. */
+/** Blocks are reused, because the garbage collector does not count shared memory, and would let it pile up. */
 const idle: Block[][] = [];
 
 export function takeBlocks(): Block[] {
@@ -19,7 +19,7 @@ export function takeBlocks(): Block[] {
   return idle.pop() ?? Array.from({ length: BLOCKS }, newBlock);
 }
 
-/** All of them must be free. */
+/** Returns blocks to the pool. None of them may still be in use. */
 export function giveBackBlocks(blocks: Block[]): void {
   idle.push(blocks);
 }

@@ -30,7 +30,7 @@ export interface ContentHash {
   update(pieces: readonly Buffer[]): Promise<void>;
   /** Lower-case hex, after all updates. */
   digest(): Promise<string>;
-  /** Gives up without a digest. */
+  /** Discards the hash without computing a digest. */
   abandon(): void;
 }
 
@@ -42,7 +42,7 @@ export type HashOrder =
 /** The worker's replies, in the order of the messages of a stream. */
 export type HashAnswer = { kind: 'hashed'; stream: string } | { kind: 'digest'; stream: string; hex: string };
 
-/** `expectedBytes` chooses the thread. Undefined means large. */
+/** Creates a hash, which runs in the worker thread if `expectedBytes` is large or undefined. */
 export function createContentHash(expectedBytes: number | undefined): ContentHash {
   return expectedBytes !== undefined && expectedBytes < WORKER_FROM_BYTES ? inPlace() : byWorker();
 }
@@ -72,7 +72,7 @@ function byWorker(): ContentHash {
   const stream = randomUUID();
   const waiting: Waiting[] = [];
   streams.set(stream, waiting);
-  const ask = (order: HashOrder, given: ArrayBuffer[]): Promise<HashAnswer> =>
+  const request = (order: HashOrder, given: ArrayBuffer[]): Promise<HashAnswer> =>
     new Promise((resolve, reject) => {
       // The thread died between two messages, so no reply would come.
       if (streams.get(stream) !== waiting) return reject(new Error('the hash thread has ended'));
@@ -82,10 +82,10 @@ function byWorker(): ContentHash {
   return {
     async update(pieces) {
       const handed = handOver(pieces);
-      await ask({ kind: 'update', stream, pieces: handed.pieces }, handed.given);
+      await request({ kind: 'update', stream, pieces: handed.pieces }, handed.given);
     },
     async digest() {
-      const answer = await ask({ kind: 'digest', stream }, []);
+      const answer = await request({ kind: 'digest', stream }, []);
       streams.delete(stream);
       if (answer.kind !== 'digest') throw new Error('the hash thread gave no digest');
       return answer.hex;
@@ -97,7 +97,10 @@ function byWorker(): ContentHash {
   };
 }
 
-/** A piece that is only a part of its memory is copied, because the rest may belong to others. */
+/**
+ * Prepares pieces for transfer to the worker. A piece that is only a part of its buffer is copied, because the rest may
+ * belong to others.
+ */
 function handOver(pieces: readonly Buffer[]): { pieces: readonly Uint8Array[]; given: ArrayBuffer[] } {
   const few = pieces.length > MAX_PIECES ? [Buffer.concat(pieces)] : pieces;
   const given: ArrayBuffer[] = [];

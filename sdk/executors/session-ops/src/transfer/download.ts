@@ -1,7 +1,7 @@
 /**
- * Brings one object from a presigned GET URL into a file of the session.
+ * Downloads one object from a presigned GET URL into a file of the session.
  *
- * Order of events: request → status judged → declared length compared with the limits → body written under a temporary
+ * Order of events: request → status checked → declared length compared with the limits → body written under a temporary
  * name, hashed and counted → length and digest checked → renamed. So the target exists only when it is whole.
  *
  * After a broken connection the next try asks for the rest, if an ETag or the expected digest can show that both parts
@@ -26,24 +26,23 @@ import { PartialFile } from './partial-file.js';
 import { redactUrl, TransferError } from './transfer-error.js';
 import { parseObjectUrl, type Transport } from './transport.js';
 
-/** Answers of a store that may only dislike If-None-Match, for example as a header that was not signed. */
+/** Statuses with which a store may reject only If-None-Match, for example because that header was not signed. */
 const MAY_REFUSE_CONDITION: ReadonlySet<number | undefined> = new Set([400, 403, 412, 501]);
 const ANSWERS_TO_RANGE: ReadonlySet<number> = new Set([200, 206, 416]);
 /** How many other downloads of the object may end without an entry before this one stops waiting. */
 const MAX_WAITS = 3;
 
-/** What to fetch and where to. */
 export interface DownloadRequest {
   url: string;
-  /** Where the object goes. */
+  /** The file that receives the object. */
   target: Pick<TargetFile, 'create' | 'clone' | 'pin'>;
-  /** Largest object that is accepted; more is `too_large`. */
+  /** The maximum size of the object. A larger one fails with `too_large`. */
   maxBytes: number;
-  /** What the session's quota leaves; more is `disk_full`. */
+  /** The space left in the session's quota. A larger object fails with `disk_full`. */
   roomBytes?: number;
-  /** What the disk can take now. It is read again while data comes in, because others use the same disk. */
+  /** Returns the free space on the disk. It is called again while data arrives, because others use the same disk. */
   spareBytes?: (wantedBytes: number) => Promise<number>;
-  /** Lower-case hex; another digest is an error. */
+  /** The expected digest, in lower-case hex. The download fails if it differs. */
   sha256?: string;
   cache?: SourceCache | undefined;
   signal: AbortSignal;
@@ -51,7 +50,7 @@ export interface DownloadRequest {
   clock?: TransferClock;
 }
 
-/** What arrived. */
+/** The size and the digest of the transferred bytes. */
 export interface TransferResult {
   bytes: number;
   sha256: string;
@@ -78,7 +77,7 @@ export async function download(transport: Transport, request: DownloadRequest): 
 
 /** One download across its tries. */
 class Download {
-  /** The most that a resumed try has reached. */
+  /** The largest offset that a resumed try has reached. */
   furthestBytes = 0;
   #file: PartialFile | undefined;
   #etag: string | undefined;
@@ -100,13 +99,15 @@ class Download {
 
   async attempt(): Promise<TransferResult> {
     for (;;) {
-      const result = await this.#ask();
+      const result = await this.#requestOnce();
       if (result !== undefined) return result;
     }
   }
 
-  /** One request. Undefined if the cache could not keep its promise, so that another request is needed. */
-  async #ask(): Promise<TransferResult | undefined> {
+  /**
+   * Makes one request. Returns undefined if the cache could not supply the object, so that another request is needed.
+   */
+  async #requestOnce(): Promise<TransferResult | undefined> {
     const { signal, sha256 } = this.request;
     const etag = this.#etag;
     const kept = this.#file?.isUsable && this.#file.bytes > 0 && (etag ?? sha256) ? this.#file : undefined;
@@ -172,21 +173,21 @@ class Download {
     return this.#finish(file, declared);
   }
 
-  /** The session's file, which also feeds the new entry. */
+  /** Creates the session's file, whose writes also feed the new cache entry. */
   async #create(declared: number | undefined): Promise<IncomingFile> {
     const { target, cache } = this.request;
     const entry = this.#entry;
-    const withRoom = <T>(write: () => Promise<T>): Promise<T> =>
+    const withEviction = <T>(write: () => Promise<T>): Promise<T> =>
       write().catch((error: unknown) => (cache?.giveWayAfter(error) ? write() : Promise.reject(error)));
     const pin = entry && (await this.#newPin(declared ?? 0));
     const place = pin && entry?.adopt(pin.path) ? pin : target;
-    const file = await withRoom(() => place.create());
+    const file = await withEviction(() => place.create());
     const writev: IncomingFile['writev'] = async (pieces, at) =>
-      (await Promise.all([withRoom(() => file.writev(pieces, at)), entry?.write(pieces, at)]))[0];
+      (await Promise.all([withEviction(() => file.writev(pieces, at)), entry?.write(pieces, at)]))[0];
     return { writev, finish: () => file.finish(), close: () => file.close() };
   }
 
-  /** Undefined if the session gets a file of its own. */
+  /** Begins a pin, or returns undefined if the session gets a file of its own. */
   async #newPin(bytes: number): Promise<NewPin | undefined> {
     return bytes < MIN_PINNED_BYTES ? undefined : this.request.target.pin?.().catch(() => undefined);
   }
@@ -208,7 +209,10 @@ class Download {
     }
   }
 
-  /** Undefined after a failure. If that was not the entry's fault, the download meets it too. */
+  /**
+   * Copies or pins an entry. Returns undefined after a failure, which the download then meets too unless the entry
+   * caused it.
+   */
   async #copy(cached: CachedSource, headers: IncomingHttpHeaders): Promise<TransferResult | undefined> {
     const { target, signal, cache } = this.request;
     const { bytes, sha256 } = cached.facts;
@@ -226,7 +230,7 @@ class Download {
         pin !== undefined && cache !== undefined && (await cached.pinTo(pin, cache.verified, check, onChecked));
       if (!pinned) {
         await this.#admit(bytes).catch((error: unknown) => {
-          // The open entry may hold the very space that the copy needs.
+          // Try the copy despite a full disk, because the open entry may hold the very space that the copy needs.
           if (!(error instanceof TransferError && error.retryable)) throw error;
         });
         await cached.copyTo(target, check, (done) => {
@@ -296,7 +300,10 @@ class Download {
     return { bytes: file.bytes, sha256 };
   }
 
-  /** Downloads that began earlier keep the space they need, so of several large ones those that fit succeed. */
+  /**
+   * Checks the disk space for this download and all earlier ones, so that of several large downloads those that fit
+   * succeed.
+   */
   async #checkDisk(): Promise<void> {
     let comingBytes = 0;
     for (const claim of this.transport.incoming) {
@@ -315,7 +322,9 @@ class Download {
   }
 }
 
-/** A flush of the file system can take seconds, and a cancel must not wait for it. */
+/**
+ * Waits for `work` or an abort, because a flush of the file system can take seconds, and a cancel must not wait for it.
+ */
 function unlessAborted(work: Promise<void>, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(signal.reason);

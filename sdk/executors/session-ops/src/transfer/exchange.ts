@@ -1,6 +1,4 @@
-/**
- * What downloads and uploads share: the loop of tries, the wait for an answer, the reading of an error.
- */
+/** Provides what downloads and uploads share: the retry loop, the wait for a response, and the reading of an error. */
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { OutageBudget } from '@reelhost/daemon/internal/network-limits';
 import { explainStoreAnswer } from '@reelhost/media';
@@ -8,26 +6,25 @@ import { isStoreAway, MAX_RETRY_AFTER_MS } from '@reelhost/media/internal';
 import { delayBefore, judgeAnswer, parseRetryAfter } from '../core/retry-policy.js';
 import { asTransferError, redactUrl, TransferError } from './transfer-error.js';
 
-/** Most bytes that are read of an answer that is no object. */
+/** The maximum bytes that are read of a response body that is not the object. */
 const REMARK_BYTES = 8 * 1024;
 const REMARK_MS = 1_000;
-const MIN_ROOM_WAIT_MS = 1_000;
-/** Half the life of a PUT URL. */
-const MAX_ROOM_WAIT_MS = 15 * 60_000;
-/** Answers such as 100 and 103, which announce another one. */
+const MIN_SPACE_WAIT_MS = 1_000;
+/** How long to wait for space in a full store: half the lifetime of a PUT URL. */
+const MAX_SPACE_WAIT_MS = 15 * 60_000;
+/** The maximum number of informational responses, such as 100 and 103, before the final one. */
 const MAX_INTERIM_ANSWERS = 10;
 
-/** Replaceable parts, so that tests do not wait. */
+/** The clock and the random source, which tests replace so that they do not wait. */
 export interface TransferClock {
   /** UTC milliseconds, for a Retry-After that is a date. */
   now(): number;
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   random(): number;
   /** Rejects with the signal's reason when it is aborted. */
   sleep(ms: number, signal: AbortSignal): Promise<void>;
 }
 
-/** The real one. */
 export const systemClock: TransferClock = {
   now: () => Date.now(),
   random: () => Math.random(),
@@ -50,9 +47,10 @@ export const systemClock: TransferClock = {
 export type Attempt<T> = (number: number) => Promise<T>;
 
 /**
- * Repeats `attempt` as the retry policy allows. The count begins again when `reached` grows, and a wait for room in the
- * store is not counted. Nor is an outage, which has a time limit instead. A store that answers that it is away gets its
- * tries and such a time of its own, whichever lasts longer. @throws TransferError of the last try.
+ * Repeats `attempt` as the retry policy allows. The count of tries starts over when `reached` grows, and a wait for
+ * space in the store is not counted. Nor is an outage, which has a time limit instead. A store that answers that it is
+ * unavailable gets both its own tries and its own time limit, whichever lasts longer.
+ * @throws TransferError of the last try.
  */
 export async function withTries<T>(
   url: URL,
@@ -65,7 +63,7 @@ export async function withTries<T>(
   let failures = 0;
   let outage = new OutageBudget();
   let away = { failures: 0, budget: new OutageBudget() };
-  const roomUntil = clock.now() + MAX_ROOM_WAIT_MS;
+  const spaceWaitEndsAt = clock.now() + MAX_SPACE_WAIT_MS;
   for (let number = 1; ; number += 1) {
     const before = reached();
     const startedAt = clock.now();
@@ -74,8 +72,8 @@ export async function withTries<T>(
     } catch (caught) {
       const error = asTransferError(caught, url);
       if (signal.aborted) throw new TransferError('aborted', 'the transfer was stopped', { cause: error });
-      const awaitsRoom = error.detail === 'store_full' && clock.now() < roomUntil;
-      if (reached() > before || awaitsRoom) {
+      const awaitsSpace = error.detail === 'store_full' && clock.now() < spaceWaitEndsAt;
+      if (reached() > before || awaitsSpace) {
         failures = 0;
         outage = new OutageBudget();
         away = { failures: 0, budget: new OutageBudget() };
@@ -128,7 +126,7 @@ export function answerTo(sent: ClientRequest, signal: AbortSignal): Promise<Inco
       interim += 1;
       if (interim > MAX_INTERIM_ANSWERS) breakOff('sent only informational (1xx) responses');
     });
-    // Node hands the socket over, and reports neither an answer nor an error.
+    // After an upgrade, Node hands the socket over, and reports neither a response nor an error.
     sent.on('upgrade', (_answer, socket) => {
       socket.destroy();
       breakOff('tried to switch to another protocol');
@@ -136,15 +134,15 @@ export function answerTo(sent: ClientRequest, signal: AbortSignal): Promise<Inco
   });
 }
 
-/** The error that an unsuccessful answer means. At most 8 KiB of its body are read, for at most 1 s. */
+/** Builds the error for an unsuccessful response. At most 8 KiB of its body are read, for at most 1 s. */
 export async function refusal(url: URL, response: IncomingMessage, clock: TransferClock): Promise<TransferError> {
   const status = response.statusCode ?? 0;
   const body = await remark(response);
   const meaning = judgeAnswer(status, body);
   const where = `${redactUrl(url)}${explainStoreAnswer(status, body, url.search)}`;
   const retryAfterMs = requestedPause(response, clock);
-  // The store expects room soon. Another host would find it just as full.
-  if (status === 507 && retryAfterMs !== undefined && retryAfterMs >= MIN_ROOM_WAIT_MS) {
+  // The store expects to have space soon. Another host would find it just as full.
+  if (status === 507 && retryAfterMs !== undefined && retryAfterMs >= MIN_SPACE_WAIT_MS) {
     return new TransferError('failed', `the store is full: ${where}`, {
       again: true,
       retryable: false,
@@ -171,8 +169,9 @@ export async function refusal(url: URL, response: IncomingMessage, clock: Transf
 }
 
 /**
- * The `Retry-After` of an answer, in ms. Cloudflare asks for 120 s whenever it cannot reach the store, however soon that is
- * back. So among the answers that mean "away", only 503 can announce an absence that is too long to wait for.
+ * Returns the `Retry-After` of a response, in ms. Cloudflare asks for 120 s whenever it cannot reach the store, however
+ * soon that is back. So among the statuses that mean "unavailable", only 503 can announce an outage that is too long to
+ * wait for.
  */
 function requestedPause({ statusCode = 0, headers }: IncomingMessage, clock: TransferClock): number | undefined {
   const askedMs = parseRetryAfter(headers['retry-after'], clock.now());
@@ -180,7 +179,7 @@ function requestedPause({ statusCode = 0, headers }: IncomingMessage, clock: Tra
   return isFromProxy && (askedMs ?? 0) > MAX_RETRY_AFTER_MS ? undefined : askedMs;
 }
 
-/** Reads the beginning of a body that is no object. If there is more, the connection is closed. */
+/** Reads the beginning of a response body that is not the object. If there is more, the connection is closed. */
 export async function remark(response: IncomingMessage): Promise<string> {
   const chunks: Buffer[] = [];
   let length = 0;

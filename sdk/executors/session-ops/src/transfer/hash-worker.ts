@@ -1,14 +1,12 @@
-/**
- * The thread of content-hash.ts. It keeps one hash for each stream, and answers each `update` and `digest` in order.
- */
+/** Runs the worker thread of content-hash.ts. It keeps one hash for each stream, and answers its messages in order. */
 import { createHash, type Hash } from 'node:crypto';
 import { MessageChannel, parentPort } from 'node:worker_threads';
 import type { HashAnswer, HashOrder } from './content-hash.js';
 
 const hashes = new Map<string, Hash>();
 /** Memory that is transferred to a closed port is freed at once. The garbage collector would wait for 64 MiB of it. */
-const { port1: away } = new MessageChannel();
-away.close();
+const { port1: closedPort } = new MessageChannel();
+closedPort.close();
 
 parentPort?.on('message', (order: HashOrder) => {
   switch (order.kind) {
@@ -19,7 +17,7 @@ parentPort?.on('message', (order: HashOrder) => {
         hashes.set(order.stream, hash);
       }
       for (const piece of order.pieces) hash.update(piece);
-      away.postMessage(undefined, order.pieces.map(({ buffer }) => buffer).filter(isOwn));
+      closedPort.postMessage(undefined, order.pieces.map(({ buffer }) => buffer).filter(isOwn));
       answer({ kind: 'hashed', stream: order.stream });
       return;
     }

@@ -109,7 +109,7 @@ describe.each(['GET', 'PUT'] as const)('a %s ends as a failed connection', (meth
   });
 });
 
-it('chunks of one byte hold nobody up and stay small in memory', async () => {
+it('one-byte chunks neither block other work nor take much memory', async () => {
   reply = (socket) => {
     socket.write('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n');
     flood(socket, '1\r\nx\r\n');
@@ -166,7 +166,7 @@ it('what follows the answer to a PUT is read for a moment only', async () => {
   expect(written).toBeLessThan(16 << 20);
 });
 
-it('a kept connection on which the store goes on talking is closed', async () => {
+it('an idle connection is closed if the store keeps sending on it', async () => {
   reply = (socket) => {
     socket.write('HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nreal');
     setTimeout(() => flood(socket, 'HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nfake'), 50);

@@ -1,17 +1,17 @@
-/** The file that a download fills. It takes the bodies of several responses in turn, and hashes them as one. */
+/** Writes the file of a download. It takes the bodies of several responses in turn, and hashes them as one. */
 import type { IncomingMessage } from 'node:http';
 import { Transform, type TransformCallback, Writable } from 'node:stream';
 import { finished, pipeline } from 'node:stream/promises';
 import type { IncomingFile } from '../session/session-files.js';
 import { type ContentHash, createContentHash } from './content-hash.js';
 
-/** The data that may wait for the disk. It is written at once. */
+/** How many bytes may be buffered for the disk. They are written in one call. */
 const BATCH_BYTES = 1 << 20;
-/** Smaller pieces are copied together. */
+/** Pieces below this size are copied into a common buffer. */
 const SMALL_BYTES = 4096;
-/** Small pieces that are copied without a pause. */
+/** How many small pieces are copied before other work gets a turn. */
 const SMALL_PER_TURN = 4096;
-/** Writes that may wait for the hash. */
+/** How many written batches may wait for the hash. */
 const MAX_UNHASHED = 4;
 
 export class PartialFile {

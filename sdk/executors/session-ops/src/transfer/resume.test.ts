@@ -77,7 +77,7 @@ it.each<[string, string, string, (from: number) => number]>([
   ['the ETag is weak', 'W/"a"', 'W/"a"', (from) => from],
   ['the store knows no ranges', '"a"', '"a"', () => 0],
   ['the store sends another range', '"a"', '"a"', (from) => from / 2],
-])('it begins again if %s', async (_name, first, second, start) => {
+])('a download starts over if %s', async (_name, first, second, start) => {
   const store = await storeThat((response, from, number) =>
     number === 1 ? send(response, FIRST, 0, 5_000, first) : send(response, SECOND, start(from), 1e6, second),
   );
@@ -85,7 +85,7 @@ it.each<[string, string, string, (from: number) => number]>([
   expect([store.content().equals(SECOND), readdirSync(store.dir)]).toEqual([true, ['file']]);
 });
 
-it('tries that bring nothing end it, and leave no file', async () => {
+it('a download fails after tries that bring no bytes, and leaves no file', async () => {
   const store = await storeThat((response, from) => send(response, FIRST, from, from ? 0 : 5_000, '"a"'));
   await expect(store.get()).rejects.toThrow('given up after 5 tries');
   expect(readdirSync(store.dir)).toEqual([]);

@@ -1,4 +1,4 @@
-/** The ways a transfer can fail. No message holds the query of a URL, because a presigned URL is a secret. */
+/** Defines the ways a transfer can fail. No message holds the query of a URL, because a presigned URL is a secret. */
 
 import { fullDiskCode } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
@@ -11,7 +11,7 @@ export class TransferError extends Error {
   readonly code: TransferCode;
   readonly retryable: boolean;
   readonly again: boolean;
-  /** The answer says that the store is away. */
+  /** True if the response says that the store is unavailable. */
   readonly isAway: boolean;
   readonly retryAfterMs: number | undefined;
   readonly detail: string | undefined;
@@ -44,14 +44,14 @@ export function redactUrl(url: URL): string {
   return `${url.protocol}//${url.host}${url.pathname}`;
 }
 
-/** Another host would not have these errors. */
+/** Errors that are specific to this host, so the work may succeed on another one. */
 const OF_THE_HOST = new Set(['EACCES', 'EPERM', 'EROFS', 'EIO', 'EMFILE', 'ENFILE']);
 const LOCAL = new Set([...OF_THE_HOST, 'ENOENT', 'ELOOP', 'EISDIR', 'ENOTDIR', 'EEXIST', 'ENAMETOOLONG']);
 
 /** Turns an error of the disk or the network into a TransferError. Only connections are tried again. */
 export function asTransferError(error: unknown, url: URL): TransferError {
   if (error instanceof TransferError) return error;
-  // The files of the session know best what is wrong with them. The op passes the cause on.
+  // Keep an error of the session's files as the cause, which the op passes on, because it is more precise.
   if (error instanceof TaskError) return new TransferError('failed', error.message, { cause: error });
   const { code = '', name, message } = error as NodeJS.ErrnoException;
   if (name === 'AbortError' || code === 'ABORT_ERR')

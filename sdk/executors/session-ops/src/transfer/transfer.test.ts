@@ -185,7 +185,7 @@ describe('sending a file', () => {
     expect(seen).toHaveLength(1);
   });
 
-  it('asks a dead URL once, a missing bucket once, and follows no redirect [RB-URL-05]', async () => {
+  it('retries neither a dead URL nor a missing bucket, and follows no redirect [RB-URL-05]', async () => {
     await writeFile(file('out.bin'), 'x');
     answer = (_request, response) => response.writeHead(400).end('<Code>ExpiredRequest</Code>');
     expect(await failure(put())).toMatchObject({ retryable: true, detail: 'url_expired' });
@@ -325,7 +325,7 @@ describe('fetching an object', () => {
     expect(await failure(get({ spareBytes }))).toMatchObject({ code: 'disk_full' });
   });
 
-  it('brings in those of several large objects that fit on the disk together', async () => {
+  it('downloads those of several large objects that fit on the disk together', async () => {
     const object = Buffer.alloc(4 << 20, 'x');
     let begun = 0;
     let release = (): void => undefined;

@@ -72,7 +72,7 @@ it('the dialer of these tests leads an allowed address to the listener', async (
   expect(connections).toHaveLength(1);
 });
 
-it('answers everything that is refused alike, before any packet leaves: open ports, closed ones, names, no names', async () => {
+it('gives the same error for every refused port and name, before it sends any packet', async () => {
   const urls = [
     `http://127.0.0.1:${port}/o`,
     `https://127.0.0.1:${port}/o`,
@@ -100,7 +100,7 @@ it('answers everything that is refused alike, before any packet leaves: open por
   expect(asked).toEqual(['inside.example.com', 'mixed.example.com', 'nobody.example.com']);
 });
 
-it('judges the address that is dialled: a name that leads elsewhere the second time is refused', async () => {
+it('validates the address that is dialled: a name that leads elsewhere the second time is refused', async () => {
   const allowStores = [parseStoreEntry('127.0.0.1:*')];
   const url = `https://inside.example.com:${port}/o`;
   expect((await fetchFrom(url, { allowStores })).detail).toBeUndefined();

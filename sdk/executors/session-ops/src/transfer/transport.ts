@@ -3,8 +3,8 @@
  * uses none.
  *
  * This file applies the network rule (`@reelhost/daemon/store-rule`) at the moment of connecting. A literal address is
- * judged before the request, because Node looks it up nowhere. A name is judged by all its addresses, and Node connects
- * only to addresses that were judged.
+ * validated before the request, because Node does no lookup for it. For a name, all its addresses are validated, and
+ * Node connects only to those.
  */
 import dns from 'node:dns';
 import { errorMonitor } from 'node:events';
@@ -37,7 +37,7 @@ export interface Transport {
   request(url: URL, options: http.RequestOptions): http.ClientRequest;
   /** Whether a request has failed with this error because a store that has answered before is out of reach. */
   isOutage?(error: unknown): boolean;
-  /** The downloads in progress, in the order of their begin, with the bytes that each still has to write. */
+  /** The downloads in progress, oldest first, with the bytes that each still has to write. */
   readonly incoming: Set<{ bytes: number }>;
   close(): void;
 }
@@ -45,11 +45,14 @@ export interface Transport {
 /** A connection that moves no byte for so long is closed. */
 export const IDLE_TIMEOUT_MS = 120_000;
 const MAX_IDLE_SOCKETS = 8;
-/** After a read that took longer to parse, other work gets a turn. Node would go on with up to 32 reads. */
+/** After a read that took longer than this to parse, other work gets a turn. Node would go on with up to 32 reads. */
 const MAX_TURN_MS = 2;
 /** All connections read into this memory. The HTTP parser copies what it keeps. */
 const received = Buffer.allocUnsafeSlow(2 << 20);
-/** Large reads save a quarter of the processor time. But a large read full of tiny chunks takes seconds to parse. */
+/**
+ * The small buffer for all but bodies of declared length. Large reads save a quarter of the processor time, but a large
+ * read full of tiny chunks takes seconds to parse.
+ */
 const receivedWithCare = received.subarray(0, 64 << 10);
 /** Connections that are receiving a body of declared length, which has no chunks. */
 const bringsWholeBody = new WeakSet<Duplex>();
@@ -57,13 +60,13 @@ const bringsWholeBody = new WeakSet<Duplex>();
 /** What the operator configures. */
 export interface TransportOptions {
   variables?: ProxyVariables;
-  /** An authority in PEM, added to the built-in ones. */
+  /** A certificate authority in PEM, which is added to the built-in ones. */
   ca?: string;
-  /** Stores that are open although they have no public address, or use plain http. */
+  /** Stores that are allowed although they have no public address, or use plain http. */
   allowStores?: readonly StoreEntry[];
-  /** Gets `host:port` of each store that the network rule refused: for the operator's log, never for the engine. */
+  /** Receives `host:port` of each store that the network rule refused: for the operator's log, never for the engine. */
   onRefused?: (store: string) => void;
-  /** The resolver; tests have no DNS of their own. */
+  /** The DNS resolver, which tests replace. */
   lookup?: typeof dns.lookup;
 }
 
@@ -79,8 +82,8 @@ export function createTransport(options: TransportOptions = {}): Transport {
     keepAliveMsecs: 10_000,
     maxFreeSockets: MAX_IDLE_SOCKETS,
     scheduling: 'lifo' as const,
-    // The store chooses the bytes of a session ticket. If its name later led to another service, the handshake would
-    // send them there.
+    // Cache no TLS sessions. The store chooses the bytes of a session ticket, and if its name later led to another
+    // service, the handshake would send them there.
     maxCachedSessions: 0,
   };
   const plain = new PlainAgent(keep);
@@ -102,12 +105,13 @@ export function createTransport(options: TransportOptions = {}): Transport {
     return new TransferError('failed', NOT_ALLOWED, { detail: 'address_not_allowed' });
   }
 
-  /** Replaces Node's lookup. Node connects to the addresses that this returns. */
-  function judgedLookup(url: URL, to: Destination, rule: StoreRule): LookupFunction {
+  /** Returns a lookup that validates every address. Node connects only to the addresses that it returns. */
+  function validatingLookup(url: URL, to: Destination, rule: StoreRule): LookupFunction {
     return (name, wanted, done) => {
       lookup(name, { ...wanted, all: true }, (error, addresses) => {
         // An unknown name gets the same answer as a private one. Otherwise the engine could list the names of the
-        // network. The name of a store that has answered is no secret, and a router without a line may deny it.
+        // network. The name of a store that has answered is no secret, and a router that is offline may deny that it
+        // exists.
         if (error && (error.code !== 'ENOTFOUND' || known.isOutage(url, error))) return done(error, []);
         const [first] = addresses ?? [];
         if (!first || !addresses.every(({ address }) => mayConnect(address, to, rule))) return done(refused(to), []);
@@ -129,7 +133,7 @@ export function createTransport(options: TransportOptions = {}): Transport {
       const isOpen = isIP(host) ? mayConnect(host, to, rule) : (proxy ? mayAskProxy : mayLookUp)(to, rule);
       if (!isOpen) throw refused(to);
       const agent = proxy ? agentOf(proxy) : isPlainHttp ? plain : direct;
-      const own = { headers: { ...USER_AGENT, ...more.headers }, agent, lookup: judgedLookup(url, to, rule) };
+      const own = { headers: { ...USER_AGENT, ...more.headers }, agent, lookup: validatingLookup(url, to, rule) };
       const request = (isPlainHttp ? http : https).request(url, { ...more, ...own });
       const noteOutage = (error: Error): void => {
         if (known.isOutage(url, error)) outages.add(error);
@@ -201,7 +205,8 @@ function readFairly(
   let isResting = false;
   let isWanted = false;
   const callback = (length: number): boolean => {
-    // An idle connection has no listener. If the store sends data all the same, nothing would ever stop it.
+    // Close an idle connection that receives data. It has no listener, so nothing else would stop the store from
+    // sending.
     if (connection.listenerCount('data') === 0) {
       connection.destroy();
       return false;
@@ -223,7 +228,7 @@ function readFairly(
   const connection = connect({ onread: { buffer, callback } }) as Socket;
   opened = connection;
   const resume = connection.resume.bind(connection);
-  // Node's HTTP client resumes the connection at once. It must wait for the end of the rest.
+  // Node's HTTP client resumes the connection at once, so defer that until other work has had its turn.
   connection.resume = () => {
     isWanted = isResting;
     return isResting ? connection : resume();

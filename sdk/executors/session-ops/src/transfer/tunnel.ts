@@ -1,4 +1,4 @@
-/** The tunnel through an HTTP proxy, with the errors of a transfer. */
+/** Opens a tunnel through an HTTP proxy, and turns a refusal into the error of a transfer. */
 import type { RequestOptions } from 'node:https';
 import type { Duplex } from 'node:stream';
 import { USER_AGENT } from '@reelhost/daemon/internal';

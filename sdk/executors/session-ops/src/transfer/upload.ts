@@ -18,7 +18,6 @@ import { parseObjectUrl, type Transport } from './transport.js';
 /** How long to wait for an answer that explains a broken request. */
 const EXPLAIN_MS = 1_000;
 
-/** What to send and where to. */
 export interface UploadRequest {
   url: string;
   /** The file to send. Each try opens it again. */
@@ -28,7 +27,7 @@ export interface UploadRequest {
   signal: AbortSignal;
   onBytes?: (done: number, total: number) => void;
   onStoreFull?: () => void;
-  /** Hears that the upload begins again from its first byte, and what ended the previous try. */
+  /** Called when the upload begins again from its first byte, with the reason why the previous try ended. */
   onRestart?: (why: string) => void;
   clock?: TransferClock;
 }
@@ -38,10 +37,10 @@ export async function upload(transport: Transport, request: UploadRequest): Prom
   const url = parseObjectUrl(request.url);
   const clock = request.clock ?? systemClock;
   const stalls = new StallWatch();
-  let setback: string | undefined;
+  let lastFailure: string | undefined;
   const attempt = async (): Promise<TransferResult> => {
-    if (setback !== undefined) request.onRestart?.(setback);
-    setback = undefined;
+    if (lastFailure !== undefined) request.onRestart?.(lastFailure);
+    lastFailure = undefined;
     let file: OutgoingFile | undefined;
     try {
       file = await request.source.open();
@@ -49,7 +48,7 @@ export async function upload(transport: Transport, request: UploadRequest): Prom
     } catch (error) {
       const failure = asTransferError(error, url);
       if (failure.detail === 'store_full') request.onStoreFull?.();
-      else setback = failure.message;
+      else lastFailure = failure.message;
       throw failure;
     } finally {
       await file?.close().catch(() => undefined);

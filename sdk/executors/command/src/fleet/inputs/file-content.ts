@@ -1,4 +1,6 @@
-/** Reads the only file of a job. The last bytes come only if all belong to one version of it. */
+/**
+ * Reads a job's single input file for its upload. The last bytes are withheld unless all belong to one version of it.
+ */
 import { createHash } from 'node:crypto';
 import { constants, type FileHandle, open } from 'node:fs/promises';
 import { inputChanged, readError } from '../../files/input-scan.js';
@@ -6,13 +8,13 @@ import { CHUNK_BYTES, type PackedFile, versionOf } from './pack-content.js';
 
 export interface SingleFile extends PackedFile {
   /**
-   * Its first and last bytes, by which a file that has only grown differs from a longer version. If a file grows before
-   * its upload, a change between these bytes is not found.
+   * The file's first and last bytes, which distinguish a file that has only grown from a longer version. If a file
+   * grows before its upload, a change between these bytes is not detected.
    */
   readonly edges: Buffer;
 }
 
-/** A FIFO may have taken the file's place. */
+/** Opens without blocking, because a FIFO may have replaced the file. */
 const READING = constants.O_RDONLY | constants.O_NONBLOCK;
 
 export async function singleFileAt(real: string): Promise<SingleFile> {
@@ -26,8 +28,9 @@ export async function singleFileAt(real: string): Promise<SingleFile> {
 }
 
 /**
- * A save by rename, an appended line or a new mode leaves the bytes that were read as they are, so it fails nothing.
- * @param onChange hears of such a change
+ * Yields the file's bytes, and fails if they changed during the read. A save by rename, an appended line or a new mode
+ * leaves the bytes that were read as they are, so the read succeeds.
+ * @param onChange called after such a harmless change
  * @throws TaskError `input_changed`, `invalid_args`, `file_error`
  */
 export async function* readUntorn(file: SingleFile, onChange: () => void): AsyncGenerator<Uint8Array> {
@@ -56,7 +59,10 @@ export async function* readUntorn(file: SingleFile, onChange: () => void): Async
   }
 }
 
-/** The size of the upload is fixed before its turn comes, and would cut a longer version. */
+/**
+ * Whether the file has kept its size, or has only grown. An upload's size is fixed before the upload starts, so a
+ * longer version would be cut off.
+ */
 async function fitsItsSize(handle: FileHandle, { stats, edges }: SingleFile): Promise<boolean> {
   const { ino, size } = await handle.stat({ bigint: true });
   // A replaced file may differ anywhere, so it counts as grown only if `edges` holds all of the old one.
@@ -64,7 +70,9 @@ async function fitsItsSize(handle: FileHandle, { stats, edges }: SingleFile): Pr
   return size === stats.size || (mayHaveGrown && edges.equals(await edgesOf(handle, Number(stats.size))));
 }
 
-/** A format such as WAV or SQLite grows at its end, but keeps its length in its header. */
+/**
+ * Reads both ends of a file, because a format such as WAV or SQLite grows at its end but has its length in its header.
+ */
 async function edgesOf(handle: FileHandle, size: number): Promise<Buffer> {
   return Buffer.concat([await bytesBefore(handle, Math.min(size, CHUNK_BYTES)), await bytesBefore(handle, size)]);
 }

@@ -17,12 +17,12 @@ const SLICE_MS = 10;
 const BUFFER_BYTES = 512 * 1024;
 /** The most disk space that a file or folder takes beyond its length. */
 const BLOCK_BYTES = 64 * 1024;
-/** Programs such as tar and zip pass modes on, so the copies get the usual ones. The folder above them is private. */
+/** Copies get the usual modes, because programs such as tar and zip pass modes on. The folder above them is private. */
 const FILE_MODE = 0o644;
 const EXECUTABLE_MODE = 0o755;
 
 export interface StagedInputs {
-  /** Absolute paths. */
+  /** The absolute paths of the staged list and packs. */
   readonly list: string;
   readonly packs: readonly string[];
 }
@@ -32,11 +32,11 @@ export interface InputCopy {
   readonly args: Readonly<Record<string, string | string[]>>;
   /** Set if the program starts among its inputs. */
   readonly cwd?: string;
-  /** Makes a session's bounds count only what the program adds. */
+  /** Raises a session's limits by the size of the copies, so that they count only what the program adds. */
   widen(bounds: SessionBounds): SessionBounds;
 }
 
-/** @param root it must not exist @throws TaskError `invalid_args`, `disk_full` */
+/** @param root the folder for the copies, which must not exist yet @throws TaskError `invalid_args`, `disk_full` */
 export async function copyInputs(
   staged: StagedInputs,
   rules: Omit<ListRules, 'packBytes'>,
@@ -53,7 +53,7 @@ export async function copyInputs(
     throw hostDiskFull(terms.hostReserveBytes);
   await unpack(list, staged.packs, root, signal).catch((error: unknown) => {
     const { code = '' } = error as NodeJS.ErrnoException;
-    // Another host's disk may tell upper from lower case, or take longer names.
+    // The sender's disk may be case-sensitive, or allow longer names than this one.
     if (!['EEXIST', 'ENAMETOOLONG', 'EINVAL', 'EILSEQ'].includes(code)) throw error;
     throw new TaskError('invalid_args', `this host's disk cannot hold the names of the inputs (${code})`);
   });
@@ -69,20 +69,23 @@ export async function copyInputs(
       ...bounds,
       totalBytes: bounds.totalBytes + bytes + entries * BLOCK_BYTES,
       entries: bounds.entries + entries,
-      fileBytes: list.files.reduce((most, file) => Math.max(most, file.bytes), bounds.fileBytes),
+      fileBytes: list.files.reduce((largest, file) => Math.max(largest, file.bytes), bounds.fileBytes),
     }),
   };
 }
 
-/** The folder of `file`, or `file` itself if it is one. A job without `file` starts in the common folder. */
+/**
+ * Returns where the program starts: in the folder of `file`, in `file` itself if that is a folder, or else in the
+ * common folder.
+ */
 export function startOf({ args, folders }: Pick<InputList, 'args' | 'folders'>): string {
   const [file = ''] = [args['file'] ?? []].flat();
   return folders.includes(file) ? file : parentOf(file);
 }
 
 /**
- * The system calls are synchronous, because a trip through the thread pool costs more than most of them. They only
- * reach this host's own state, and other work gets its turn between two slices.
+ * Creates the listed folders and files. The system calls are synchronous, because the thread pool costs more than most
+ * of them. They only touch this host's own state, and other work runs between two time slices.
  */
 async function unpack(list: InputList, paths: readonly string[], root: string, signal: AbortSignal): Promise<void> {
   let sliceEndsAt = 0;
@@ -127,7 +130,7 @@ async function copyOne(
       if (read === 0) throw new Error('a pack has become shorter');
       at += writeSync(copy, buffer, 0, read, at);
     }
-    // Programs such as make compare the times.
+    // Keep the modification time, because programs such as make compare it.
     futimesSync(copy, new Date(), new Date(file.mtimeMs));
   } finally {
     closeSync(copy);

@@ -1,6 +1,7 @@
 /**
- * The list of a job's inputs, as the sending and the offering host both read it. Names travel only in this list. The
- * bytes travel in packs, each of which holds some files back to back. docs/reference/remote-protocol.md, Offered tasks.
+ * Defines and validates the list of a job's inputs, which the sending and the offering host share. File names are sent
+ * only in this list. The bytes are sent in packs, each of which holds some files back to back. See "Offered tasks" in
+ * docs/reference/remote-protocol.md.
  */
 import type { InputLimits } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
@@ -10,17 +11,20 @@ import { excessOf, parentOf, pathProblem } from '../../files/input-limits.js';
 export const LIST_NAME = 'input-list';
 export const MAX_LIST_BYTES = 32 * 1024 ** 2;
 export const MAX_PACKS = 128;
-/** The years 1970 to 9999. */
+/** The latest modification time in a list: the end of the year 9999. */
 export const MAX_MTIME_MS = 253_402_300_799_000;
 
-/** A file takes seven of JSON's values, and its path in an argument one more. The spare ones are for the arguments' names. */
+/**
+ * The JSON values that a list may have: seven for each file, and one for its path in an argument. The spare values are
+ * for the arguments' names.
+ */
 const VALUES = { perEntry: 8, spare: 1_000 };
 
 const Count = z.int().min(0);
 const ListedFile = z.strictObject({
   path: z.string(),
   bytes: Count,
-  /** An empty file is in no pack, and has 0 in both. */
+  /** An empty file is in no pack, so its `pack` and `offset` are 0. */
   pack: Count,
   offset: Count,
   mtimeMs: Count.max(MAX_MTIME_MS),
@@ -28,7 +32,7 @@ const ListedFile = z.strictObject({
 });
 const InputList = z.strictObject({
   args: z.record(z.string(), z.union([z.string(), z.array(z.string())])),
-  /** Each comes after its parent. */
+  /** The folders, each listed after its parent. */
   folders: z.array(z.string()),
   files: z.array(ListedFile),
 });
@@ -39,7 +43,7 @@ export type InputList = z.infer<typeof InputList>;
 /** What the offering host accepts. */
 export interface ListRules extends InputLimits {
   readonly task: string;
-  /** Its `inputs`. */
+  /** The argument names in the task's `inputs`. */
   readonly names: readonly string[];
   readonly packBytes: readonly number[];
 }
@@ -48,11 +52,14 @@ export function packName(index: number): string {
   return `input-pack-${index}`;
 }
 
-/** Checks everything that a sender says, so that the list can be written below an empty folder. @throws TaskError */
+/**
+ * Parses and validates a sender's list, so that its entries can safely be created in an empty folder.
+ * @throws TaskError
+ */
 export function readList(text: string, rules: ListRules): InputList {
-  // Parsed, a value takes many times the memory of its text.
-  const leastEntries = Math.ceil((valuesIn(text) - VALUES.spare) / VALUES.perEntry);
-  requireWithin(leastEntries, 0, rules);
+  // Check the size before parsing, because a parsed value takes many times the memory of its text.
+  const minimumEntries = Math.ceil((valuesIn(text) - VALUES.spare) / VALUES.perEntry);
+  requireWithin(minimumEntries, 0, rules);
   const list = parseList(text);
   const { args, folders, files } = list;
   const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
@@ -89,7 +96,7 @@ function requireWithin(entries: number, bytes: number, limits: InputLimits): voi
   if (excess !== undefined) throw refusal(`${excess} on this host`);
 }
 
-/** Counts the characters outside of strings that a value can follow. */
+/** Estimates the number of values in a JSON text, by counting the commas and opening brackets outside of strings. */
 function valuesIn(json: string): number {
   let count = 0;
   let isInString = false;
@@ -105,7 +112,7 @@ function valuesIn(json: string): number {
 function parseList(text: string): InputList {
   try {
     const { files, ...names } = InputList.extend({ files: z.array(z.unknown()) }).parse(JSON.parse(text));
-    // One at a time, because zod would collect an error for each field of each bad file.
+    // Parse the files one at a time, because zod would collect an error for each field of each bad file.
     return { ...names, files: files.map((file) => ListedFile.parse(file)) };
   } catch {
     throw refusal('the list of inputs cannot be read; the sender may need the same release of reelhost as this host');

@@ -47,9 +47,9 @@ async function copyStaged(
 }
 
 /**
- * Programs read settings from the folders above their files, so the session may hold nothing else that a sender has
- * staged. These names stay, because a repeated op needs them again.
- * @returns the paths of their content, which is only to be read: it may be the source cache's own
+ * Removes everything except `names` from the session, because programs read settings from the folders above their
+ * files. The named files stay, because a repeated op needs them again.
+ * @returns the paths of their content, which must only be read, because it may belong to the source cache
  */
 async function isolate(names: readonly string[], { sessionDir = '', workspace }: TaskContext): Promise<string[]> {
   const paths: string[] = [];

@@ -1,30 +1,30 @@
-/** Reads the files of a pack, back to back. The last bytes come only if every file was still as the scan had found it. */
+/** Reads the files of a pack, back to back. The last bytes are withheld if any file has changed since the scan. */
 import type { BigIntStats } from 'node:fs';
 import { constants, type FileHandle, open } from 'node:fs/promises';
 import { setTimeout as wait } from 'node:timers/promises';
 import { type FoundFile, inputChanged, readError } from '../../files/input-scan.js';
 
 export const CHUNK_BYTES = 256 * 1024;
-/** How long a file system may stamp writes with one time. Some count whole seconds, or every second one. */
+/** The resolution of a file system's timestamps. Some count only whole seconds, or steps of two seconds. */
 const TICK_MS = { fine: 20, coarse: 2_000 };
 
 export type PackedFile = Pick<FoundFile, 'real' | 'stats'>;
 
-/** Differs after each change of a file, because no program can set the change time back. */
+/** Returns a fingerprint that differs after each change of a file, because no program can set the change time back. */
 export function versionOf({ real, stats }: PackedFile): string {
   return `${stats.dev} ${stats.ino} ${stats.size} ${stats.mtimeNs} ${stats.ctimeNs} ${real}`;
 }
 
 /** @throws TaskError `input_changed`, `invalid_args`, `file_error` */
 export async function* readPack(files: readonly PackedFile[]): AsyncGenerator<Uint8Array> {
-  // A write in the same tick as the scan leaves the version as it is, so such writes must be over before the read.
+  // Wait for one tick before reading, because a write in the same tick as the scan does not change the fingerprint.
   await wait(files.some(({ stats }) => hasCoarseTimes(stats)) ? TICK_MS.coarse : TICK_MS.fine);
   let chunk = Buffer.allocUnsafe(CHUNK_BYTES);
   let filled = 0;
   for (const file of files) {
     let handle: FileHandle | undefined;
     try {
-      // A FIFO may have taken the file's place.
+      // Do not block, because a FIFO may have replaced the file.
       handle = await open(file.real, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW);
       await requireUnchanged(handle, file);
       for (let left = Number(file.stats.size); left > 0; ) {

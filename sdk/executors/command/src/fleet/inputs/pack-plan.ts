@@ -3,18 +3,18 @@
  * too, and unchanged. So a batch shares its packs, and no host gets a file that its job does not name.
  */
 
-/** Each pack costs a job one `stage` op, so there are few. */
+/** These limits keep the number of packs small, because each costs a job one `stage` op. */
 const MAX_REUSED = 16;
 const MAX_OWN = 8;
 /** A named path of this size gets a pack of its own, which other jobs can take whatever else they name. */
 const OWN_PACK_BYTES = 1024 ** 2;
-/** A further file starts a new pack, because a change to one file sends its whole pack again. */
+/** Once a pack has this size, the next file starts a new one, because a change to one file resends its whole pack. */
 const FULL_PACK_BYTES = 1024 ** 3;
-/** The most that S3 takes in one PUT. Only a single file makes a larger pack. */
+/** The maximum that S3 accepts in one PUT. Only a single file makes a larger pack. */
 const MAX_PACK_BYTES = 5 * 1024 ** 3;
 
 export interface PlannedFile {
-  /** Equal for the same file with the same content. */
+  /** A fingerprint that is equal for the same file with the same content. */
   readonly version: string;
   readonly bytes: number;
   /** The path that the user has named, and its argument. */
@@ -26,7 +26,7 @@ export interface KnownPack {
   readonly bytes: number;
 }
 
-/** Each version with content is in exactly one of the packs. */
+/** Assigns the version of each non-empty file to exactly one pack, which is either reused or new. */
 export function planPacks<File extends PlannedFile, Pack extends KnownPack>(
   files: readonly File[],
   known: Iterable<Pack>,

@@ -1,32 +1,38 @@
-/** The packs that this process has in the gateway's store. Each stays while a job uses it, and a little longer for the next. */
+/**
+ * Tracks the packs that this process has uploaded to the gateway's store. Each is kept while a job uses it, and a
+ * little longer for the next job.
+ */
 import type { FileStore } from '@reelhost/engine';
 import { SharedInput } from '@reelhost/engine/internal';
 import type { FoundFile } from '../../files/input-scan.js';
 import { readPack, versionOf } from './pack-content.js';
 import { bytesOf, type KnownPack, planPacks } from './pack-plan.js';
 
-/** Jobs that a script submits one after the other share their packs too. */
+/** How long an unused pack is kept, so that jobs that a script submits one after the other share their packs too. */
 const IDLE_MS = 120_000;
-/** Unused packs take room from other uploads. Those of the job that has ended last stay in any case. */
+/** Limits the unused packs, which take space from other uploads. The packs of the job that ended last are exempt. */
 const MAX_IDLE = { packs: 64, bytes: 1024 ** 3 };
-/** A gateway that is away must not hold up the end of this process. */
+/** An unavailable gateway must not delay the exit of this process. */
 const CLOSE_WITHIN_MS = 2_000;
 
 export interface Pack extends KnownPack {
   readonly input: SharedInput;
-  /** Where each version begins. */
+  /** The offset in the pack of each file in `versions`. */
   readonly offsets: readonly number[];
 }
 
 export class PackShelf {
   readonly #users = new Map<Pack, number>();
-  /** The oldest first. */
+  /** The unused packs with their removal timers, oldest first. */
   readonly #idle = new Map<Pack, NodeJS.Timeout>();
   readonly #removals = new Set<Promise<void>>();
 
   constructor(private readonly store: () => FileStore) {}
 
-  /** Synchronous, so that jobs that start together get the same packs. `release` must follow. */
+  /**
+   * Returns the packs for these files; call `release` later. It is synchronous, so jobs that start together share
+   * packs.
+   */
   take(files: readonly FoundFile[]): Pack[] {
     const planned = files.map((file) => ({ ...file, version: versionOf(file), bytes: Number(file.stats.size) }));
     const { reused, fresh } = planPacks(planned, this.#users.keys());
@@ -49,7 +55,7 @@ export class PackShelf {
     while (older.length > MAX_IDLE.packs || bytesOf(older) > MAX_IDLE.bytes) this.#remove(older.shift() as Pack);
   }
 
-  /** Removes the unused packs. What stays behind is removed by the store's own life time. */
+  /** Removes the unused packs. Any that remain expire in the store by themselves. */
   async close(): Promise<void> {
     for (const pack of this.#idle.keys()) this.#remove(pack);
     const late = new Promise((resolve) => setTimeout(resolve, CLOSE_WITHIN_MS).unref());
@@ -65,7 +71,7 @@ export class PackShelf {
 
   /** Removes an upload from the store in the background. `close` waits for that. */
   discard(input: SharedInput): void {
-    // The token may have become unreadable.
+    // `store()` may throw, because the token may have become unreadable.
     const removal = Promise.resolve()
       .then(() => input.remove(this.store()))
       .catch(() => undefined)

@@ -115,7 +115,7 @@ function treeOf(root: string): Record<string, string> {
   return Object.fromEntries(entries);
 }
 
-test('files keep their places, and nothing above their common folder shows', async () => {
+test('files keep their relative positions, and nothing above their common folder is revealed', async () => {
   const { send } = laptop({ 'shot/a.blend': 'a', 'shot/other': 'o', 'textures/b': 'b', 'textures/empty/': '' });
   const { tree, start, args, root } = await send({ file: 'shot/a.blend', assets: 'shot/../textures/' });
   expect(tree).toEqual({ 'shot/': '', 'shot/a.blend': 'a', 'textures/': '', 'textures/b': 'b', 'textures/empty/': '' });
@@ -145,7 +145,7 @@ test('the executable bit and the times arrive, with ordinary modes in a private 
   expect([root, `${root}/p`].map((folder) => fs.statSync(folder).mode & 0o7777)).toEqual([0o700, 0o755]);
 });
 
-test('a named link keeps its place, and links between inputs arrive as copies', async () => {
+test('a named link keeps its position, and links between inputs arrive as copies', async () => {
   const far = { '../far/t': 't', '../far/d/u': 'u', tex: '->../far', '../way': '->work' };
   const { at, send } = laptop({ ...far, 'p/a': 'a', 'p/b': '->a', 'p/c': '->../tex/d' });
   const { tree } = await send({ assets: [at('../way/p'), 'tex'] });
@@ -205,7 +205,7 @@ test.each([
   }
 });
 
-test("a batch's frames do not travel with its later jobs", async () => {
+test("a batch's output frames are not sent as inputs of its later jobs", async () => {
   const { run, uploadedBytes } = laptop({ scene: 's', 'frames/shot-plate': 'p' });
   for (const frame of [1, 2, 3, 1])
     expect(await run({ assets: '.' }, 'frames/shot-', { [`shot-${frame}`]: MIB })).toEqual([
@@ -268,7 +268,7 @@ test.each([
   ['grows', (path: string) => fs.appendFileSync(path, '+')],
   ['goes', (path: string) => fs.rmSync(path)],
   ['is overwritten where it has been read', (path: string) => fs.writeFileSync(path, 'y', { flag: 'r+' })],
-])('a pack never ends if a file %s meanwhile', async (_how, change) => {
+])('the read of a pack fails before its end if a file %s meanwhile', async (_how, change) => {
   const { at, find } = laptop({ 'p/a': MIB });
   let bytes = 0;
   const stage = async ({ content }) => {
@@ -337,7 +337,7 @@ test.each([
   ['current/a', 'own/../current/../data', '../data/d'],
   ['own/a', 'lib/shot/../data', '../lib/data/d'],
   ['lib/now/a', ['lib/now/../data', 'lib/fonts'], '../fonts/f'],
-])('%s, which travels with %s, finds %s as it does at home', async (file, assets, reference) => {
+])('%s, which is sent with %s, finds %s as it does on the sender', async (file, assets, reference) => {
   const links = { current: '->real/shot', lib: '->real', 'real/now': '->shot' };
   const { at, send } = laptop({ 'own/a': 'a', 'real/shot/a': 'a', 'real/data/d': 'd', 'real/fonts/f': 'f', ...links });
   const { cwd } = await send({ file, assets });
@@ -345,7 +345,7 @@ test.each([
   expect(fs.readFileSync(join(cwd, reference), 'utf8')).toBe(atHome);
 });
 
-test.each(['p/', 'p/frames/'])('the outputs in the folder %s do not travel with the next job', async (out) => {
+test.each(['p/', 'p/frames/'])('the outputs in the folder %s are not sent with the next job', async (out) => {
   const { at, run } = laptop({ 'p/scene': 'scene' });
   await run({ assets: 'p' }, out, { '1.png': 'first' });
   expect(await run({ assets: 'p' }, out, { '1.png': 'second' })).toEqual(['p/scene']);
@@ -374,7 +374,7 @@ test.each([
   expect((await (await submit(args))()).warnings).toEqual([]);
 });
 
-test('a change between two batches, a passing file, and the outputs of other jobs give no warning', async () => {
+test('a change between two batches, a temporary file, and the outputs of other jobs give no warning', async () => {
   const { at, submit, run } = laptop(PROJECT);
   await (await submit({ assets: 'p' }))();
   fs.rmSync(at('p/d/b'));

@@ -1,4 +1,7 @@
-/** Compares what a sent job has found with the time of its submission, which the journal keeps across restarts and retries. */
+/**
+ * Warns if a sent job's inputs have changed since its submission, whose time the journal keeps across restarts and
+ * retries.
+ */
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { stateDirOf } from '@reelhost/daemon/internal';
@@ -11,11 +14,11 @@ const UNCHECKED = 'the broker did not say when the job was submitted, so its inp
 
 export type CheckedJob = Pick<TaskContext, 'jobId' | 'task' | 'after' | 'terms'>;
 
-/** One serves all jobs of a task. */
+/** All jobs of a task share one instance. */
 export class SavedCheck {
   #history: InputHistory | undefined;
 
-  /** @param socket of the broker */
+  /** @param socket the path of the broker's socket */
   constructor(
     private readonly socket: string | undefined,
     private readonly defaultOut?: unknown,

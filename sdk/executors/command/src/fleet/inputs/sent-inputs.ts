@@ -1,4 +1,7 @@
-/** The inputs of one job on the sending host. Order of events: `find` → `stage` in each session → `release`. */
+/**
+ * Prepares and stages one job's inputs on the sending host. Order of events: `find` → `stage` in each session →
+ * `release`.
+ */
 import { join } from 'node:path';
 import type { InputLimits } from '@reelhost/daemon/internal';
 import type { MediaSession } from '@reelhost/engine';
@@ -17,17 +20,17 @@ import type { CheckedJob, SavedCheck } from './saved-check.js';
 import { checkWatched } from './watched-inputs.js';
 
 export interface InputTask {
-  /** The arguments whose files and folders travel. */
+  /** The arguments whose files and folders are sent. */
   readonly inputs: readonly string[];
   readonly inputLimits: InputLimits;
   readonly shelf: PackShelf;
   readonly savedCheck: SavedCheck;
-  /** Of the broker. */
+  /** The path of the broker's socket. */
   readonly socket: string | undefined;
 }
 
 export class SentInputs {
-  /** The name of `file`. */
+  /** The last name of the job's `file`. */
   readonly name: string | undefined;
   readonly #packs: readonly Pack[];
   readonly #list: Buffer;
@@ -46,7 +49,11 @@ export class SentInputs {
     this.failureNote = startNoteOf(found);
   }
 
-  /** Checks everything before any upload. @param args a job's `file`, and those that `inputs` names @throws TaskError */
+  /**
+   * Scans and checks the inputs before any upload.
+   * @param args the job's `file`, and the arguments that `inputs` names
+   * @throws TaskError
+   */
   static async find(
     task: InputTask,
     args: Readonly<Record<string, unknown>>,
@@ -82,7 +89,9 @@ export class SentInputs {
     return { inputs: { packs: this.#packs.length } };
   }
 
-  /** The uploads run side by side. The longest has the first op, so that no runner is taken before it is over. */
+  /**
+   * Uploads the packs in parallel. The largest upload belongs to the first op, so no runner is occupied before it ends.
+   */
   async stage(session: Pick<MediaSession, 'stage'>): Promise<void> {
     const named = this.#packs.map(({ input }, index) => ({ input, name: packName(index) }));
     named.sort((a, b) => b.input.missingBytes - a.input.missingBytes);
@@ -96,7 +105,7 @@ export class SentInputs {
   }
 }
 
-/** The sender does not know whether the runner's task has a `working_dir`. */
+/** Says where the program started, for its error. The sender does not know if the runner's task has a `working_dir`. */
 function startNoteOf(found: FoundInputs): string {
   if (found.named.length === 0) return '';
   const folder = join(commonFolder(found.named.map(({ place }) => place)), startOf(found));

@@ -1,4 +1,6 @@
-/** The stricter rules for the inputs of a watch's job. Nobody looks at such a job, and others may write to its folder. */
+/**
+ * Applies stricter rules to the inputs of a watch's job, which runs unattended on a folder that others may write to.
+ */
 import { realpath } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { isWithin } from '@reelhost/daemon/internal';
@@ -6,7 +8,7 @@ import { TaskError } from '@reelhost/sdk';
 import type { NamedPath } from '../../files/input-scan.js';
 import { outFolderOf } from '../../files/out-name.js';
 
-/** @param isFromWatch asked only if the answer matters @throws TaskError `invalid_args` */
+/** @param isFromWatch called only if an input breaks a rule @throws TaskError `invalid_args` */
 export async function checkWatched(
   named: readonly NamedPath[],
   out: string | undefined,
@@ -26,7 +28,7 @@ function linkProblem(named: readonly NamedPath[]): string | undefined {
 }
 
 async function feedbackProblem(named: readonly NamedPath[], outFolder: string): Promise<string | undefined> {
-  // It may not exist yet.
+  // The output folder may not exist yet.
   const folder = await realpath(outFolder).catch(() => resolve(outFolder));
   const holder = named.find(({ real }) => isWithin(folder, real));
   return (
