@@ -3,8 +3,6 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { jobTypeOfTask } from '@reelhost/sdk';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';
 import { closedSessions, isWorking, type JobEntry } from '../client/jobs/history.js';
-import { shortId, withoutDashes } from '../client/jobs/job-ids.js';
-import { stepName } from '../client/jobs/job-names.js';
 import {
   describePauseLimits,
   HANDED_BACK_REASON,
@@ -13,7 +11,9 @@ import {
   type PauseLimits,
   withPauseLimits,
   withSuspendLimits,
-} from '../client/jobs/owner-endings.js';
+} from '../client/jobs/interruption-effects.js';
+import { shortId, withoutDashes } from '../client/jobs/job-ids.js';
+import { stepName } from '../client/jobs/job-names.js';
 import { BRIDGES, isLeased, readBridgeStatus } from '../client/state-dir/bridge-status.js';
 import type { RunningHost } from '../config/paths.js';
 import { fieldsOf, textOf } from '../core/json-fields.js';

@@ -14,7 +14,7 @@ import { printSetupWarnings } from '../client/health/setup-warnings.js';
 import { isRegistering, reportedFaults } from '../client/host/ffmpeg-fault.js';
 import { type PatienceFlags, patienceOf } from '../client/host/patience.js';
 import { askUp, type UpChanges, type UpRequest } from '../client/host/requests.js';
-import { drainPriceLines, lostWorkspaceLines, runPriceLines } from '../client/jobs/owner-endings.js';
+import { drainRiskLines, failedRunLines, lostWorkspaceLines } from '../client/jobs/interruption-effects.js';
 import { readRemoteJobs } from '../client/state-dir/bridge-status.js';
 import { isUpAlive, isUpStopping, readUpStatus, type UpPartStatus } from '../client/state-dir/status-file.js';
 import type { PathOptions } from '../config/paths.js';
@@ -99,8 +99,8 @@ async function warnOfIgnoredEdits(stateDir: string): Promise<void> {
 
 function consequenceLines(request: UpRequest, remote: readonly BridgeJob[], stateDir: string): string[] {
   if (request.type !== 'restart' || request.patience !== 'none')
-    return drainPriceLines(remote, readGate(stateDir).holdsRunning);
-  return runPriceLines(remote);
+    return drainRiskLines(remote, readGate(stateDir).holdsRunning);
+  return failedRunLines(remote);
 }
 
 /**

@@ -12,8 +12,8 @@ import {
 } from '../client/host/patience.js';
 import { askToStop } from '../client/host/requests.js';
 import type { JobEntry } from '../client/jobs/history.js';
+import { endedNow, failedRunLines, withSuspendLimits } from '../client/jobs/interruption-effects.js';
 import { shortId } from '../client/jobs/job-ids.js';
-import { endedNow, runPriceLines, withSuspendLimits } from '../client/jobs/owner-endings.js';
 import { readBridgeStatus, readRemoteJobs } from '../client/state-dir/bridge-status.js';
 import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../client/state-dir/status-file.js';
 import type { PathOptions } from '../config/paths.js';
@@ -190,7 +190,7 @@ function consequenceLines(remote: readonly BridgeJob[]): string[] {
   const { handedBack } = endedNow(remote);
   return [
     ...(handedBack.length === 0 ? [] : [`it hands ${count(handedBack.length, 'job')} back to the gateway`]),
-    ...runPriceLines(remote),
+    ...failedRunLines(remote),
   ];
 }
 

@@ -17,20 +17,20 @@ import {
   readHistory,
 } from '../client/jobs/history.js';
 import {
-  actionFilter,
-  type FilterFlags,
-  type JobFilter,
-  remarkOnForeign,
-  selectJobs,
-  UNFINISHED,
-} from '../client/jobs/job-filter.js';
-import { shortId } from '../client/jobs/job-ids.js';
-import {
   HANDED_BACK_REASON,
   NEEDS_ANOTHER_MACHINE,
   OLDER_BRIDGE,
   OWNER_STOPPED_REASON,
-} from '../client/jobs/owner-endings.js';
+} from '../client/jobs/interruption-effects.js';
+import {
+  actionFilter,
+  type FilterFlags,
+  type JobFilter,
+  printForeignCount,
+  selectJobs,
+  UNFINISHED,
+} from '../client/jobs/job-filter.js';
+import { shortId } from '../client/jobs/job-ids.js';
 import { CANCEL_WITHIN_MS } from '../client/progress/job-progress.js';
 import { readSteps } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
@@ -121,7 +121,7 @@ async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise
   else (options.json === true ? remark : print)(`cancelled ${count(ends.size, 'job')}: ${parts.join(', ')}`);
   const failedRuns = all.filter(({ failedRun }) => failedRun).length;
   if (failedRuns > 0) remark(`this fails ${count(failedRuns, 'workflow run')}, which must be started again`);
-  remarkOnForeign(foreign);
+  printForeignCount(foreign);
   remarkOnDependents(dependents);
   return ExitCode.done;
 }

@@ -7,7 +7,7 @@ import { withBroker } from '../client/connect/broker-access.js';
 import { inspect } from '../client/connect/connection.js';
 import { olderHostError } from '../client/connect/older-host.js';
 import { inBatches, type JobEntry } from '../client/jobs/history.js';
-import { actionFilter, type FilterFlags, isLocal, remarkOnForeign, selectJobs } from '../client/jobs/job-filter.js';
+import { actionFilter, type FilterFlags, isLocal, printForeignCount, selectJobs } from '../client/jobs/job-filter.js';
 import { findJobs, shortId } from '../client/jobs/job-ids.js';
 import { stepRefusal } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
@@ -48,7 +48,7 @@ export async function changePriority(words: readonly string[], options: Priority
   else (options.json === true ? remark : print)(`set priority ${priority} for ${count(changed.length, 'job')}`);
   if (sent.length > 0)
     remark(`left out: ${count(sent.length, 'job')} waiting at a gateway; ${resubmitAdvice('ID', priority)}`);
-  remarkOnForeign(foreign);
+  printForeignCount(foreign);
   return ExitCode.done;
 }
 

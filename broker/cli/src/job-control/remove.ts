@@ -15,7 +15,7 @@ import {
   type FilterFlags,
   isLocal,
   OWN_SUBMITTERS,
-  remarkOnForeign,
+  printForeignCount,
   selectJobs,
 } from '../client/jobs/job-filter.js';
 import { findJobs, shortId } from '../client/jobs/job-ids.js';
@@ -65,7 +65,7 @@ export async function remove(ids: readonly string[], options: RemoveOptions): Pr
   if (filter === undefined && refused.length > 0) throw new CommandError(ExitCode.usage, refused.join('\n'));
   for (const line of refused.slice(0, REFUSALS_SHOWN)) remark(line);
   if (refused.length > REFUSALS_SHOWN) remark(`${refused.length - REFUSALS_SHOWN} more are kept`);
-  remarkOnForeign(foreign);
+  printForeignCount(foreign);
   if (ofPrograms > 0) {
     const why = 'which may not have fetched the result; to remove those too, name their --task';
     remark(`left out: ${count(ofPrograms, 'job')} of a program, a watch or another user, ${why}`);

@@ -16,7 +16,7 @@ import {
   type JobState,
   newestFirst,
 } from '../client/jobs/history.js';
-import { actionFilter, type FilterFlags, isLocal, remarkOnForeign, selectJobs } from '../client/jobs/job-filter.js';
+import { actionFilter, type FilterFlags, isLocal, printForeignCount, selectJobs } from '../client/jobs/job-filter.js';
 import { findJobs, shortId } from '../client/jobs/job-ids.js';
 import { readSkippedSteps, skippedStepsText } from '../client/steps/step-replays.js';
 import { stepRefusal } from '../client/steps/steps.js';
@@ -54,7 +54,7 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
     const found = await selectJobs(client, { ...filter, states, onlyWarns: options.failed }, runs);
     return { ...found, jobs: found.jobs.toSorted(newestFirst).reverse() };
   });
-  remarkOnForeign(foreign);
+  printForeignCount(foreign);
   if (jobs.length === 0) {
     remark(`no ${states.join(' or ')} job to retry`);
     return ExitCode.done;

@@ -3,9 +3,9 @@
 import { outageIn } from '@reelhost/daemon/internal';
 import { serviceStart } from '../client/caller/own-service.js';
 import { hasEndedEarly, isWorking, type JobEntry, type JobState, type OpEntry } from '../client/jobs/history.js';
+import { failedRunText } from '../client/jobs/interruption-effects.js';
 import { ID_SHOWN, type IdFormat } from '../client/jobs/job-ids.js';
 import { stepName } from '../client/jobs/job-names.js';
-import { failedRunText } from '../client/jobs/owner-endings.js';
 import { type Waiting, waitText } from '../client/jobs/waiting.js';
 import type { PathOptions } from '../config/paths.js';
 import { count, formatDuration } from '../terminal/amounts.js';

@@ -5,7 +5,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { HOST_FILES } from '@reelhost/daemon/host-files';
 import { readGate } from '@reelhost/daemon/work-gate';
 import { askUp } from '../client/host/requests.js';
-import { drainPriceLines } from '../client/jobs/owner-endings.js';
+import { drainRiskLines } from '../client/jobs/interruption-effects.js';
 import { readBridgeStatus } from '../client/state-dir/bridge-status.js';
 import { isUpAlive, isUpStopping, readUpStatus } from '../client/state-dir/status-file.js';
 import { LEAVE_NOTE, writeLeavesBy, writePause } from '../client/state-dir/work-gate.js';
@@ -43,7 +43,7 @@ export async function whileDrained<T>(stateDir: string, limitSec: number, work: 
       if (isAnnounced || running + relayed === 0) continue;
       const left = running > 0 ? count(running, 'job') : count(relayed, 'model request');
       remark(`Waiting up to ${limitSec} s for ${left} of the gateway to finish.`);
-      for (const line of drainPriceLines(jobs, readGate(stateDir).holdsRunning)) remark(line);
+      for (const line of drainRiskLines(jobs, readGate(stateDir).holdsRunning)) remark(line);
       isAnnounced = true;
     }
     return await work();

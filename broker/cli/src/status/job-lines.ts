@@ -1,10 +1,10 @@
 /** Formats a host's work for `status`: the running jobs with their progress, the waiting jobs and the free capacity. */
 
 import type { BrokerStatus } from '../client/health/broker-status.js';
-import { MOST_COUNTED } from '../client/jobs/history.js';
+import { MAX_COUNTED } from '../client/jobs/history.js';
+import { continuationLines, describePauseLimits, limitedBy } from '../client/jobs/interruption-effects.js';
 import { ID_SHOWN, type IdFormat, shortId } from '../client/jobs/job-ids.js';
 import { envNamesOf, markedName, stepName } from '../client/jobs/job-names.js';
-import { continuationLines, describePauseLimits, limitedBy } from '../client/jobs/owner-endings.js';
 import { stepText } from '../jobs/job-text.js';
 import { count, formatBytes, formatMoment } from '../terminal/amounts.js';
 import { cellsOf, padCells } from '../terminal/cells.js';
@@ -60,7 +60,7 @@ export function waitingCount({ stats }: BrokerStatus): number {
 }
 
 export function failedText(failedToday: number): string {
-  return `${failedToday}${failedToday < MOST_COUNTED ? '' : '+'} failed today`;
+  return `${failedToday}${failedToday < MAX_COUNTED ? '' : '+'} failed today`;
 }
 
 function runningLines(host: HostStatus, colors: Colors, columns: number): string[] {

@@ -9,7 +9,7 @@ import type { BrokerClient } from '@reelhost/sdk';
 import { outsideJob } from '../client/caller/outside-job.js';
 import { isEarlierRelease, requireStateDir } from '../client/connect/connection.js';
 import { olderHostError } from '../client/connect/older-host.js';
-import { askUpPatiently } from '../client/host/requests.js';
+import { askUpWithLongTimeout } from '../client/host/requests.js';
 import type { JobFlags } from '../client/jobs/job-options.js';
 import { isUpAlive, isUpStopping, readUpStatus } from '../client/state-dir/status-file.js';
 import { stepOf } from '../client/steps/step-request.js';
@@ -108,7 +108,7 @@ export async function serveCommands(client: BrokerClient, flags: CommandFlags): 
   if (up === null || !isUpAlive(up)) {
     remark('warning: this broker runs without a host; the command waits for: reelhost up');
   } else if (!isPlanned() && !isUpStopping(up)) {
-    await askUpPatiently(stateDir, up, { type: 'replan' });
+    await askUpWithLongTimeout(stateDir, up, { type: 'replan' });
     if (!isPlanned()) throw new CommandError(ExitCode.badConfig, 'this host has [commands] enabled = false');
   }
   // A step must not wait for the slot that its script holds.

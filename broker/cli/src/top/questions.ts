@@ -3,7 +3,7 @@
  * two rows of 80 columns.
  */
 import type { BridgeJob } from '@reelhost/daemon/host-files';
-import { NEEDS_ANOTHER_MACHINE, withPauseLimits } from '../client/jobs/owner-endings.js';
+import { NEEDS_ANOTHER_MACHINE, withPauseLimits } from '../client/jobs/interruption-effects.js';
 import type { HostStatus } from '../status/host-status.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import type { JobRow } from './snapshot.js';

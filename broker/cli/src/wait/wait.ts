@@ -11,7 +11,7 @@ import {
   actionFilter,
   type FilterFlags,
   type JobFilter,
-  remarkOnForeign,
+  printForeignCount,
   type Selection,
   selectJobs,
   UNFINISHED,
@@ -88,7 +88,7 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
       return { ...(await awaitedOf(client, oldestFirst)), foreign: found[0]?.foreign ?? 0 };
     });
   let awaited = await search(skipsEnded ? unfinished : filter);
-  remarkOnForeign(awaited.foreign);
+  printForeignCount(awaited.foreign);
   if (awaited.ids.length === 0) remark('no job to wait for');
   if (skipsEnded) await remarkOnFailures({ ...filter, since: startedAt - JUST_FAILED_MS }, awaited.ids, options);
   const interrupt = interruptSignal();

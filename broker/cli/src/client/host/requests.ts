@@ -82,7 +82,7 @@ export async function askUp(
  * Sends a request for a submitting command. `up` flushes a new policy to disk before it replies, so it gets the same
  * long timeout as a broker.
  */
-export async function askUpPatiently(stateDir: string, up: UpStatus, request: UpRequest): Promise<void> {
+export async function askUpWithLongTimeout(stateDir: string, up: UpStatus, request: UpRequest): Promise<void> {
   const timer = setTimeout(() => noteBrokerWait('the host is still applying its configuration'), NOTE_AFTER_MS);
   await askUp(stateDir, up, request, MAX_DISK_WAIT_MS).finally(() => clearTimeout(timer));
 }
@@ -137,7 +137,7 @@ export async function askToStop(
 /** Makes a host reload if its file has changed. @throws CommandError badConfig if the file is wrong */
 export async function reloadIfChanged(stateDir: string, up: UpStatus): Promise<void> {
   if (up.source === undefined || up.stopping === true || !isUpAlive(up) || !hasChanged(up.source)) return;
-  await askUpPatiently(stateDir, up, { type: 'reload' });
+  await askUpWithLongTimeout(stateDir, up, { type: 'reload' });
 }
 
 /** Answers requests one at a time, for as long as the process lives. */

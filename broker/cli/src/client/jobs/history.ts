@@ -19,7 +19,7 @@ import {
 import { type InspectQuery, jobTypeOfTask } from '@reelhost/sdk';
 import { type Fields, fieldsOf, numberOf, textOf, timeOf } from '../../core/json-fields.js';
 import { type Broker, inspect, inspectPages } from '../connect/connection.js';
-import { EARLY_ENDINGS, FAILED_RUNS, HANDED_BACK_REASON } from './owner-endings.js';
+import { EARLY_ENDINGS, FAILED_RUNS, HANDED_BACK_REASON } from './interruption-effects.js';
 import { withCommandTitles } from './queued-command.js';
 import type { Waiting } from './waiting.js';
 
@@ -142,7 +142,7 @@ export interface Activity {
   readonly awaited: readonly string[];
 }
 
-export const MOST_COUNTED = 100;
+export const MAX_COUNTED = 100;
 /** The most jobs that the broker lists at once. */
 const PAGE = 500;
 /**
@@ -222,10 +222,10 @@ export async function readActivity(client: Broker, since: number, stats: StatsVi
   // Steps go on while their job waits for its next attempt.
   for (const root of steps.keys()) if (!running.has(root)) running.set(root, [...(await jobsOf(client, root))]);
   const failed = new Set<string>();
-  for await (const page of newestJobs(client, () => MOST_COUNTED, { state: 'failed', topLevel: true })) {
+  for await (const page of newestJobs(client, () => MAX_COUNTED, { state: 'failed', topLevel: true })) {
     const today = page.filter((job) => (job.completed_at ?? 0) >= since);
     for (const job of today) if (wholeOf(job) === undefined && !foundNothing(job)) failed.add(keyOf(job));
-    if (today.length < page.length || failed.size >= MOST_COUNTED) break;
+    if (today.length < page.length || failed.size >= MAX_COUNTED) break;
   }
   const isIdle = ({ id, progress }: JobView): boolean => progress?.coordinating === true && !withParts.has(id);
   const isAtWork = (job: JobView): boolean => job.state === 'executing' && !isSuspended(job) && !isIdle(job);
@@ -243,14 +243,14 @@ export async function readActivity(client: Broker, since: number, stats: StatsVi
         ...(isHeld && { suspended: true }),
       };
     }),
-    failedToday: Math.min(failed.size, MOST_COUNTED),
+    failedToday: Math.min(failed.size, MAX_COUNTED),
     awaited: stats.awaited_tasks ?? (await awaitedTasks(client)),
   };
 }
 
 /** Finds the tasks of waiting jobs for an older broker, whose statistics lack `awaited_tasks`. */
 async function awaitedTasks(client: Broker): Promise<string[]> {
-  const { data } = await inspect(client, 'jobs', { limit: MOST_COUNTED, state: 'available' });
+  const { data } = await inspect(client, 'jobs', { limit: MAX_COUNTED, state: 'available' });
   return [...new Set(data.map(({ task }) => task))];
 }
 

@@ -16,9 +16,9 @@ import {
   readSession,
   wholeOf,
 } from './history.js';
+import { EARLY_ENDINGS } from './interruption-effects.js';
 import { isSingleJob } from './job-ids.js';
 import { nameSearch } from './name-search.js';
-import { EARLY_ENDINGS } from './owner-endings.js';
 import { taskKeys } from './task-names.js';
 
 /** Each state is also a flag of its own. */
@@ -128,7 +128,7 @@ export function isLocal(job: JobEntry): boolean {
   return job.from === 'local' && isSingleJob(job);
 }
 
-export function remarkOnForeign(foreign: number): void {
+export function printForeignCount(foreign: number): void {
   if (foreign > 0) remark(`left out: ${count(foreign, 'job')} of a gateway, of Bencher or in a session`);
 }
 

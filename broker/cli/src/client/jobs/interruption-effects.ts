@@ -99,7 +99,7 @@ export function endedNow(remote: readonly BridgeJob[]): {
 }
 
 /** Describes the consequences for workflow runs if the bridge ends at once. */
-export function runPriceLines(remote: readonly BridgeJob[]): string[] {
+export function failedRunLines(remote: readonly BridgeJob[]): string[] {
   const runs = endedNow(remote).failedRuns.length;
   const sessions = remotionSessions(remote);
   return [
@@ -109,7 +109,7 @@ export function runPriceLines(remote: readonly BridgeJob[]): string[] {
 }
 
 /** Describes the consequences of ending the bridge while the host keeps running. */
-export function drainPriceLines(remote: readonly BridgeJob[], isSuspended: boolean): string[] {
+export function drainRiskLines(remote: readonly BridgeJob[], isSuspended: boolean): string[] {
   const runs = endedNow(remote).failedRuns.length;
   const hasSession = remotionSessions(remote) > 0;
   return [

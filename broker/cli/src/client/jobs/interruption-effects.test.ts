@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { resultText } from '../../jobs/job-text.js';
 import { entryOf } from './history.js';
-import { lostWorkspaceLines } from './owner-endings.js';
+import { lostWorkspaceLines } from './interruption-effects.js';
 
 const SESSION = { jobId: '3f2a9c1e', op: null, ending: false, isReplayed: true, drainsAfterCancel: true };
 
