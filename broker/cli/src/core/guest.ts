@@ -44,8 +44,8 @@ export function whyClosed(rules: GuestRules, facts: GuestFacts): GuestStatusFile
 }
 
 /**
- * Whether to keep the computer awake. With `stay_awake` that is done for running work, and for a gateway's lease, which
- * would be lost during sleep. It is never done on battery.
+ * Whether to keep the computer awake. With `stay_awake` that is done for work that the rules have not suspended, and
+ * for a gateway's lease, which would be lost during sleep. It is never done on battery.
  */
 export function keepsAwake(
   rules: GuestRules,

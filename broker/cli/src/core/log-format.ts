@@ -154,8 +154,8 @@ function detailOf(event: LoggedEvent): string | undefined {
 }
 
 /**
- * Returns the sentence for an event, whose field `part` names its component. An event without an entry in `SENTENCES`
- * gives null below the level `shownFrom`. From that level on, it is shown with its message or its raw fields.
+ * Returns the sentence for an event, whose field `part` names its component. If `SENTENCES` has no sentence for the
+ * event, this returns null below the level `shownFrom`. From that level on, it shows the event's message or raw fields.
  */
 export function sentenceOf(event: LoggedEvent, shownFrom: number): string | null {
   const sentence = Object.hasOwn(SENTENCES, event.event) ? SENTENCES[event.event] : undefined;

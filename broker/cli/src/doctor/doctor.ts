@@ -1,7 +1,7 @@
 /**
  * Implements `reelhost doctor`, which shows whether this computer is ready and how to repair it. It exits with code 10
- * if a check has failed. To test them, it sends a Bencher runner's key, a sender's tokens and the model server's key to
- * their servers. It changes nothing, but starts short-lived containers for a configured Remotion executor or Bencher
+ * if a check has failed. It tests a Bencher runner's key, a sender's tokens and the model server's key by sending them
+ * to their servers. It changes nothing, but starts short-lived containers for a configured Remotion executor or Bencher
  * runner.
  */
 

@@ -60,7 +60,7 @@ async function queryOf(options: GatewayJobsOptions): Promise<Query> {
   return query;
 }
 
-/** Checks that the gateway knows the `task` filter. It rejects an unknown filter, but ignores an empty known one. */
+/** Checks that the gateway knows the `task` filter. Gateways reject unknown filters, but ignore empty known ones. */
 async function requireTaskFilter(location: GatewayLocation): Promise<void> {
   await askGateway(location, 'GET', '/jobs?limit=1&task=').catch((error: unknown) => {
     if (!(error instanceof CommandError && error.cause === 'bad_request')) throw error;

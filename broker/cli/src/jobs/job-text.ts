@@ -61,7 +61,7 @@ export function stepText({ currentSteps = [], failedStep }: JobEntry, formatId?:
   return `step ${stepName(stepPath)}${currentSteps.length > 1 ? ' and others' : ''}: ${course}`;
 }
 
-/** Is like {@link stateText}, but for a whole job, which may have many ops. */
+/** Describes the state of a whole job, which may have many ops, as {@link stateText} does for one op. */
 export function resultText(job: JobEntry, formatId?: IdFormat): string {
   const { state, reason, ops, failedOps } = job;
   const step = stepText(job, formatId);
@@ -74,7 +74,7 @@ export function resultText(job: JobEntry, formatId?: IdFormat): string {
   return `${state === 'failed' ? 'ended' : state}${failures}`;
 }
 
-/** Formats how long a job or op has run so far, excluding its wait for the start and any time it was suspended. */
+/** Formats how long a job or op has run, excluding its wait for the start and any time it was suspended. */
 export function tookText(job: JobEntry | OpEntry): string {
   const { state, createdAt, startedAt, endedAt } = job;
   if (state === 'waiting' || (startedAt === null && state !== 'done')) return '';

@@ -178,7 +178,7 @@ function withCommand(details: JobDetails, stateDir: string, id: string): JobDeta
 
 /**
  * Takes the larger of two counts of interruptions, because either may be too low. The broker's count omits orderly
- * stops and restarts when a step succeeds, and the log may have rotated.
+ * stops, and is reset when a step succeeds. The log may have rotated.
  */
 function withInterruptions(details: JobDetails, logged: number): JobDetails {
   return { ...details, interruptions: Math.max(details.interruptions, logged) };

@@ -60,8 +60,9 @@ export function invitationOf(words: readonly string[]): NonNullable<ReturnType<t
 }
 
 /**
- * Returns the path of the CA certificate to trust. If the code has a fingerprint, this fetches the gateway's private CA
- * and saves it beside the configuration. Otherwise it returns the file that the owner has named.
+ * Returns the path of the CA certificate to trust. If the code has a fingerprint and the gateway uses https, this
+ * fetches the gateway's private CA and saves it beside the configuration. Otherwise it returns the file that the owner
+ * has named, if any.
  */
 async function authorityFile(
   { config }: HostPaths,

@@ -93,7 +93,7 @@ export async function startPairing(platform: Platform, key: DevicePublicKey, nam
 }
 
 /**
- * Builds the approval link. It resolves it against the origin, because a platform with no public address sends a path.
+ * Builds the approval link. A platform without a public address sends only a path, which is resolved against its URL.
  */
 function linkOf({ url }: Platform, { verificationUri, userCode }: z.infer<typeof Started>): string | undefined {
   const link = URL.canParse(verificationUri, url.origin) ? new URL(verificationUri, url) : undefined;

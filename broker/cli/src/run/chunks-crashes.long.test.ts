@@ -53,7 +53,7 @@ describe.runIf(requires('system-ffmpeg'))('a chunked encode', () => {
     expect(await host.differences('in.mp4', 'out/a.mp4')).toEqual([]);
   });
 
-  it('may crash three more times after a retry, or after the command is repeated', async () => {
+  it('has its count of crashes reset by a retry, and by repeating the command', async () => {
     const id = await submit('b.mp4');
     await crashAt([1, 2, 3], 'b.mp4');
     await expectGivenUp(id);

@@ -94,7 +94,7 @@ function ownOomScore(): number | undefined {
 }
 
 /**
- * Asks the host to start its executors for commands, which it runs only once a command has been submitted.
+ * Asks the host to start its executors for commands, which a host lacks until its first command is submitted.
  * @returns the task under which to submit the command
  * @throws CommandError
  */

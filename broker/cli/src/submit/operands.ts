@@ -13,7 +13,7 @@ import type { TaskFacts } from './task-host.js';
  */
 export type Operands = (facts: TaskFacts) => RawJson;
 
-/** Is like {@link Operands}, but for a batch: `line` replaces each `{}` in the values. */
+/** Builds the arguments of a batch's jobs, as {@link Operands} does. `line` replaces each `{}` in the values. */
 export type BatchOperands = (facts: TaskFacts) => (line?: string) => RawJson;
 
 const PAIR = /^([\p{L}_][\p{L}\p{N}_.-]{0,255})(:?=)/u;

@@ -93,7 +93,7 @@ executor.run()`,
 };
 
 it.runIf(requires('python'))(
-  "treats scripts that stop or abandon a step in the same way if an SDK's handler runs them",
+  "fails a script of an SDK's handler that exits before its step, but not one that has stopped the step",
   async () => {
     const running = Object.entries(HANDLERS).map(async ([task, [program, ...args]]) => {
       const judge = async (script) => {

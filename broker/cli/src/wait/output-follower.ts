@@ -33,7 +33,10 @@ const LAST_WRITE_MS = 500;
 export interface OutputJob {
   readonly id: string;
   readonly task: string;
-  /** Output begins with the last run, unless that precedes this attempt. If undefined, it begins with the first run. */
+  /**
+   * The output begins with the job's last run, unless that run belongs to an earlier attempt than this one. If this is
+   * undefined, the output begins with the first run.
+   */
   readonly attempt?: number | undefined;
   /** A removal of output before this time (Unix ms) is not reported as a gap. */
   readonly since?: number | undefined;
@@ -191,8 +194,8 @@ export class OutputFollower {
     this.line.end();
     if (stream === 'stderr' || process.stdout.isTTY) this.#isInLine = bytes.at(-1) !== LINE_FEED;
     const error = await new Promise((resolve) => process[stream].write(bytes, resolve));
-    // Exit if a pipe that both streams share is closed, as in `2>&1 | head`. A failed write to standard output ends the
-    // process elsewhere.
+    // Exit if a pipe that both streams share is closed, as in `2>&1 | head`. After a failed write to standard output,
+    // the error listener in terminal/standard-output.ts ends the process.
     if (error && stream === 'stderr' && fstatSync(1).ino === fstatSync(2).ino) process.exit(ExitCode.done);
     // Yield to the event loop, because writes to a file are synchronous and would starve signals and timers.
     await nextRound();

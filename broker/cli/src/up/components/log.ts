@@ -20,7 +20,8 @@ export interface UpOutput {
 }
 
 /**
- * A component's name, or the process that serves several. That process names the component in a line about only one.
+ * A component's name, or the process that serves several. If a line of that process concerns only one component, the
+ * line names it.
  */
 export type LogSource = string | { readonly served: () => readonly string[] };
 

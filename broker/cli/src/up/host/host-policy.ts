@@ -32,7 +32,7 @@ export function policyOf(host: HostState, { config, parts }: HostPlan, present: 
   };
 }
 
-/** Reduces a removed executor's rules to what it needs until it exits. The others may name removed resources. */
+/** Reduces a removed executor's rules to what it needs until it exits. Its other rules may name removed resources. */
 function withLastRules({ departures }: HostState, part: PartView): PartPlan {
   const { socket, private_socket, max_silence_ms } = part.rules ?? {};
   const draining = departures.get(part.name)?.phase !== 'serving';

@@ -16,7 +16,7 @@ import { runNotifyProgram } from './notify-program.js';
 
 /** How long the last notifications may delay the end of the host. */
 const LAST_NOTICE_MS = 2_000;
-/** How long the notice about a component that was given up may delay it. No later start repeats that notice. */
+/** How long the notice about a component that was given up may delay the host's end. No later start repeats it. */
 const GIVEN_UP_NOTICE_MS = 10_000;
 /** The maximum number of keys in `AnnouncedEnds.later`. Only a queue of notices that never empties collects so many. */
 const MAX_LATER_KEYS = 1_000;

@@ -12,7 +12,7 @@ import { MARK_VARIABLE } from './resident-process.js';
 const HANDOVER_MS = 600;
 
 export class ExecutorContainer {
-  /** Once this is set, the client's pid must get no signals: a container can take so long to stop that it is reused. */
+  /** Once this is set, send the client no signals, because its pid may be reused while the container stops. */
   hasClientExited = false;
   /** The client has ended by itself, as with `-d`. The executor's next start does not stop this container either. */
   isLeftAlone = false;

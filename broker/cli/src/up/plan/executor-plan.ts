@@ -270,7 +270,8 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
     env: absoluteVariables(env, block.working_dir),
     isOurs: true,
     knownTasks,
-    // Remotion keeps track of the container engine and the platform's runtime image, on which the offer depends.
+    // Remotion stays ready for a gateway, because it tracks the container engine and the platform's runtime image, on
+    // which the host's offer depends.
     ...(block.name === 'remotion' && { staysReady: true }),
   };
 }
