@@ -39,7 +39,7 @@ async function asDaemon(argv: string[]): Promise<number | undefined> {
 }
 
 async function report(error: unknown, argv: readonly string[]): Promise<number> {
-  const { printJson, remark } = await import('./terminal/terminal.js');
+  const { printJson, printNotice } = await import('./terminal/terminal.js');
   const { fileErrorMessage } = await import('@reelhost/protocol/internal');
   const foreseen = error instanceof CommandError;
   const code = foreseen ? error.code : ExitCode.unexpected;
@@ -49,7 +49,7 @@ async function report(error: unknown, argv: readonly string[]): Promise<number> 
   if (ownFlags.includes('--json')) {
     printJson({ schema: 'reelhost.error/1', exitCode: code, message }, true);
   }
-  remark(`reelhost: ${message}`);
+  printNotice(`reelhost: ${message}`);
   if (!foreseen && error instanceof Error && process.env['REELHOST_DEBUG'] === '1') {
     process.stderr.write(`${error.stack ?? ''}\n`);
   }

@@ -7,7 +7,7 @@ import { type BencherConfig, BencherTable, withAbsolutePaths } from '../config/b
 import { checkConfig } from '../config/config.js';
 import { expandHome, hostPaths, type PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import { checkParts } from '../up/plan/part-check.js';
 import { planParts } from '../up/plan/plan.js';
 import { upWith } from '../up/up.js';
@@ -28,9 +28,9 @@ export async function bencherUp(flags: BencherUpFlags, notes: readonly string[])
     // The title replaces the arguments in the process list.
     process.title = COMMAND;
     process.env['BENCHER_RUNNER_KEY'] = flags.key;
-    remark('warning: --key shows in the process list and the shell history; use --key-file or BENCHER_RUNNER_KEY');
+    printNotice('warning: --key shows in the process list and the shell history; use --key-file or BENCHER_RUNNER_KEY');
   }
-  for (const note of notes) remark(note);
+  for (const note of notes) printNotice(note);
   const config = { ...checkConfig('', hostPaths(flags)), file: COMMAND, bencher: tableOf(flags) };
   // Check the components first, so that a mistyped flag gives a short error and not a host that starts and stops.
   const faults = await checkParts(

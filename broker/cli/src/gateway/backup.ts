@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { expandHome } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { type GatewayLocation, gatewayFolder } from './owner-access.js';
 
 type Options = GatewayLocation & { readonly json?: boolean };
@@ -33,8 +33,8 @@ export async function restore(path: string, { stateDir, json }: Options): Promis
     print(`Restored ${file} (jobs: ${jobs}, devices: ${devices}).`);
     if (replaced !== null) print(`The previous database is in ${replaced}.`);
   }
-  remark('! A host or sender that was revoked after the backup has access again: revoke it once more.');
-  remark('! A host or sender that joined after the backup must join again.');
-  if (unfinishedJobs > 0) remark(`! Jobs that were unfinished at the backup (${unfinishedJobs}) may run again.`);
+  printNotice('! A host or sender that was revoked after the backup has access again: revoke it once more.');
+  printNotice('! A host or sender that joined after the backup must join again.');
+  if (unfinishedJobs > 0) printNotice(`! Jobs that were unfinished at the backup (${unfinishedJobs}) may run again.`);
   return ExitCode.done;
 }

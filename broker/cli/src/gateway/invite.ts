@@ -2,7 +2,7 @@
 import { isLoopback } from '@reelhost/daemon/loopback';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatMoment } from '../terminal/amounts.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { askGateway, type GatewayLocation } from './owner-access.js';
 import { readSenders } from './senders.js';
 
@@ -41,7 +41,7 @@ export async function invite(
     print(`It works once, until ${formatMoment(new Date(expiresAt))}. The host will ${role} organisation "${orgId}".`);
   }
   const fault = reachFault(gateway);
-  if (fault !== undefined) remark(`! ${fault}`);
+  if (fault !== undefined) printNotice(`! ${fault}`);
   return ExitCode.done;
 }
 

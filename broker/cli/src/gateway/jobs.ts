@@ -3,7 +3,7 @@
 import { shellWord } from '@reelhost/protocol/internal';
 import { CommandError, ExitCode, usage } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
-import { type ColorFlag, colorsFor, print, printJson, remark } from '../terminal/terminal.js';
+import { type ColorFlag, colorsFor, print, printJson, printNotice } from '../terminal/terminal.js';
 import { type DetailedJob, type GatewayJob, jobLines, jobTable } from './job-text.js';
 import { askGateway, type GatewayLocation } from './owner-access.js';
 import { runnerKeyOf } from './runners.js';
@@ -81,7 +81,7 @@ async function list(query: Query, options: GatewayJobsOptions): Promise<void> {
   if (jobs.length === 0) return print('no job matches');
   const [head = '', ...lines] = jobTable(jobs);
   print(colorsFor(process.stdout, options.color).dim(head), ...lines);
-  if (next !== null) remark(`for older jobs add: --cursor ${shellWord(next)}`);
+  if (next !== null) printNotice(`for older jobs add: --cursor ${shellWord(next)}`);
 }
 
 async function collect(query: Query, limit: number, options: GatewayJobsOptions): Promise<Page> {
@@ -126,7 +126,7 @@ async function cancel(jobs: readonly GatewayJob[], options: GatewayJobsOptions):
   const cancelled: string[] = [];
   for (const { id, finishedAt } of jobs) {
     const after = finishedAt === null ? await askGateway<GatewayJob>(options, 'DELETE', `/jobs/${id}`) : undefined;
-    if (after?.cancel == null) remark(`${id} has already finished`);
+    if (after?.cancel == null) printNotice(`${id} has already finished`);
     else cancelled.push(id);
   }
   if (options.json === true)

@@ -3,12 +3,12 @@ import { SourceCacheFolder } from '@reelhost/daemon/internal';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatBytes } from '../terminal/amounts.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 
 export function clearCache(options: PathOptions & { json?: boolean }): number {
   const { stateDir, hint } = runningHost(options);
   const removed = emptySourceCache(stateDir);
-  if (hint !== null) remark(hint);
+  if (hint !== null) printNotice(hint);
   if (options.json === true) printJson({ schema: 'reelhost.cache-clear/1', ...removed });
   else if (removed.bytes === 0) print(`The source cache is empty: ${removed.folder}`);
   else print(`Removed ${count(removed.objects, 'source')} (${formatBytes(removed.bytes)}) from ${removed.folder}`);

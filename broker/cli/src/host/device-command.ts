@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { readConfig } from '../config/config.js';
 import { hostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { createDeviceKey, readDeviceKey } from './device-key.js';
 
 /** Returns the default path of the device key, which is beside the configuration file. */
@@ -20,7 +20,7 @@ export async function deviceInit(options: { out?: string; json?: boolean }): Pro
     return ExitCode.done;
   }
   print(key.publicKey);
-  remark(`The private key is in ${key.file}, readable by you only.\nRegister the line above at your gateway.`);
+  printNotice(`The private key is in ${key.file}, readable by you only.\nRegister the line above at your gateway.`);
   return ExitCode.done;
 }
 

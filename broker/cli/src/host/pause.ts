@@ -12,7 +12,7 @@ import type { PathOptions, RunningHost } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { checkNote, findHost, type Heard, requestPause, requirePaused } from './pause-control.js';
 import {
   awaitEffect,
@@ -92,7 +92,7 @@ async function pauseNewWork(host: RunningHost, options: PauseOptions): Promise<n
   else print(`${count(jobs, 'job')} ${state} (${what}). To wait for the end: reelhost pause --wait`);
   if (!gate.holdsRunning) print(...toStartLines(toStart).map((line) => `${line}.`));
   if (heldScripts > 0) print(`${count(heldScripts, 'script')} will wait for queued jobs until the pause ends.`);
-  for (const line of outages) remark(line);
+  for (const line of outages) printNotice(line);
   return code;
 }
 
@@ -115,7 +115,8 @@ async function pauseNow(host: RunningHost, options: PauseOptions): Promise<numbe
   if (options.json === true) return code;
   print(...droppedEndLines(earlier, until), ...(await workflowLines(host)));
   print(...describeEffect(effect, waits, until, isStopping(host)), ...exemptLines(exempt));
-  if (remote.jobs.some(({ from, isReplayed }) => from === 'gateway' && isReplayed === undefined)) remark(OLDER_BRIDGE);
+  if (remote.jobs.some(({ from, isReplayed }) => from === 'gateway' && isReplayed === undefined))
+    printNotice(OLDER_BRIDGE);
   if (running > 0) await warnOfOlderHost(host);
   if (!waits) return code;
   if (running > 0) await awaitEffect(host, remote, true);
@@ -198,7 +199,7 @@ function answer(options: { json?: boolean }, answered: Answer, text: string): nu
 async function warnOfOlderHost(host: RunningHost): Promise<void> {
   const up = readUpStatus(host.stateDir);
   for (const { message, fix } of versionWarnings((await askWhatRuns(host)).stats?.version, up))
-    remark(`${message}, and may not support --now; ${fix}`);
+    printNotice(`${message}, and may not support --now; ${fix}`);
 }
 
 function exemptLines(exempt: readonly string[]): string[] {

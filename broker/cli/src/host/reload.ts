@@ -20,7 +20,7 @@ import { isUpAlive, isUpStopping, readUpStatus, type UpPartStatus } from '../cli
 import type { PathOptions } from '../config/paths.js';
 import { textOf } from '../core/json-fields.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { runningUp } from './running-up.js';
 
 const POLL_MS = 100;
@@ -62,9 +62,9 @@ async function change(request: UpRequest, options: ChangeOptions): Promise<numbe
   const remote = await readRemoteJobs(stateDir);
   const changes = await askUp(stateDir, up, request);
   const leaving = [...changes.restarted, ...changes.stopped];
-  if (leaving.includes('bridge')) for (const line of consequenceLines(request, remote, stateDir)) remark(line);
-  for (const line of lostWorkspaceLines(remote, leaving, readGate(stateDir))) remark(line);
-  if (request.type === 'reload') for (const line of await sentJobLines(changes.restarted, socket)) remark(line);
+  if (leaving.includes('bridge')) for (const line of consequenceLines(request, remote, stateDir)) printNotice(line);
+  for (const line of lostWorkspaceLines(remote, leaving, readGate(stateDir))) printNotice(line);
+  if (request.type === 'reload') for (const line of await sentJobLines(changes.restarted, socket)) printNotice(line);
   const names = [...changes.started, ...changes.restarted, ...changes.stopped];
   const announced = new Set<string>();
   let left = await unsettled(names, stateDir, socket);
@@ -72,7 +72,7 @@ async function change(request: UpRequest, options: ChangeOptions): Promise<numbe
     const awaited = left.filter(({ state }) => state !== 'failed' && (options.wait === true || state !== 'draining'));
     if (awaited.length === 0 || (options.wait !== true && Date.now() > until)) break;
     for (const { name, state, message } of awaited) {
-      if (state === 'draining' && !announced.has(name)) remark(`${name}: ${message}`);
+      if (state === 'draining' && !announced.has(name)) printNotice(`${name}: ${message}`);
       if (state === 'draining') announced.add(name);
     }
     await wait(POLL_MS);

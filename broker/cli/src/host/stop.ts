@@ -19,7 +19,7 @@ import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { runningUp } from './running-up.js';
 import { unfinishedLines } from './stop-outcome.js';
 import { askWhatRuns, outageLines, toStartLines } from './work-left.js';
@@ -53,7 +53,7 @@ export async function stop(options: StopOptions): Promise<number> {
   const until = Date.now() + HEARD_WITHIN_MS;
   while (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)) && Date.now() < until) await wait(POLL_MS);
   if (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)))
-    remark(`reelhost up (process ${up.pid}) has not confirmed the stop yet; the request stays pending`);
+    printNotice(`reelhost up (process ${up.pid}) has not confirmed the stop yet; the request stays pending`);
   if (patience === 'none') signalUp(up, 'SIGTERM');
   // `up` has written the policy of the stop, but the broker starts queued jobs until it has read that.
   else if (local !== null) await rereadGate(socket);
@@ -66,7 +66,7 @@ export async function stop(options: StopOptions): Promise<number> {
     if (continues && patience !== 'none') print(CONTINUES);
     print(...(patience === 'none' ? consequenceLines(remote) : await deadlineLines(stateDir, until)));
   }
-  for (const line of local?.outages ?? []) remark(line);
+  for (const line of local?.outages ?? []) printNotice(line);
   if (options.wait === true) while (isUpAlive(up)) await wait(POLL_MS);
   if (options.json === true)
     printJson({
@@ -89,7 +89,7 @@ export async function stop(options: StopOptions): Promise<number> {
     });
   else if (options.wait === true) print(`stopped after ${formatDuration(Date.now() - beganAt)}`);
   if (options.wait === true)
-    for (const line of await unfinishedLines({ stateDir, socket }, local?.outerIds ?? [])) remark(line);
+    for (const line of await unfinishedLines({ stateDir, socket }, local?.outerIds ?? [])) printNotice(line);
   return ExitCode.done;
 }
 

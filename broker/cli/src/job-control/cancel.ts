@@ -36,7 +36,7 @@ import { readSteps } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { findJobsOrHeld, type HandBack, handBack } from './hand-back.js';
 
 const REJECTS = 'This host rejects it for 2 minutes. To keep all gateway jobs away: reelhost pause';
@@ -80,7 +80,7 @@ async function cancelNamed(ids: readonly string[], options: CancelOptions): Prom
     else if (options.json !== true) print(end.text);
     else printCancelled(end, ends.length > 1);
   }
-  remarkOnDependents(dependents);
+  printDependentsNotice(dependents);
   if (refusals.length > 0) throw new CommandError(ExitCode.usage, refusals.join('\n'));
   return ExitCode.done;
 }
@@ -117,12 +117,12 @@ async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise
     ...states.map((state) => `${all.filter((end) => end.state === state).length} ${state}`),
     ...(all.some(({ stopped }) => !stopped) ? ['some programs are still stopping'] : []),
   ];
-  if (ends.size === 0) remark(`no ${states.join(' or ')} job to cancel`);
-  else (options.json === true ? remark : print)(`cancelled ${count(ends.size, 'job')}: ${parts.join(', ')}`);
+  if (ends.size === 0) printNotice(`no ${states.join(' or ')} job to cancel`);
+  else (options.json === true ? printNotice : print)(`cancelled ${count(ends.size, 'job')}: ${parts.join(', ')}`);
   const failedRuns = all.filter(({ failedRun }) => failedRun).length;
-  if (failedRuns > 0) remark(`this fails ${count(failedRuns, 'workflow run')}, which must be started again`);
+  if (failedRuns > 0) printNotice(`this fails ${count(failedRuns, 'workflow run')}, which must be started again`);
   printForeignCount(foreign);
-  remarkOnDependents(dependents);
+  printDependentsNotice(dependents);
   return ExitCode.done;
 }
 
@@ -151,9 +151,9 @@ async function finish(client: BrokerClient, since: number): Promise<number> {
   return jobs.filter(hasFailedWithDependency).length;
 }
 
-function remarkOnDependents(dependents: number): void {
+function printDependentsNotice(dependents: number): void {
   if (dependents > 0)
-    remark(`${count(dependents, 'dependent job')} failed too; a retry of the dependency revives them`);
+    printNotice(`${count(dependents, 'dependent job')} failed too; a retry of the dependency revives them`);
 }
 
 /** Cancels one job. It also closes an idle session that no bridge holds, and removes an ended job's kept chunks. */
@@ -196,7 +196,7 @@ async function cancelJob(
       await clearFleetOf(client, stateDir, id);
     }
     if (stopped && chunkParentOf(stateDir, job.id) !== undefined)
-      remark(`the chunks of ${shortId(job)} could not be removed; cancel it again when their disk answers`);
+      printNotice(`the chunks of ${shortId(job)} could not be removed; cancel it again when their disk answers`);
     const rest = consequenceOf(job, answer);
     return {
       id: job.id,
@@ -235,7 +235,7 @@ async function endedByBridge(client: BrokerClient, job: JobEntry, held: BridgeJo
     const text = `${shortId(job)} is ${stopped ? 'stopped' : 'still stopping'}. ${RUN_FAILS}`;
     return { id, stopped, failedRun: true, text };
   }
-  if (held.isReplayed === undefined) remark(OLDER_BRIDGE);
+  if (held.isReplayed === undefined) printNotice(OLDER_BRIDGE);
   const text = stopped
     ? 'is stopped here and handed back to the gateway'
     : 'is handed back to the gateway once its program has stopped';

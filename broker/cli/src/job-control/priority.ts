@@ -13,7 +13,7 @@ import { stepRefusal } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 
 /** The options of `priority`. */
 export interface PriorityOptions extends PathOptions, FilterFlags {
@@ -44,10 +44,10 @@ export async function changePriority(words: readonly string[], options: Priority
       refusals[at] ? `${shortId(job)} keeps its priority: ${refusals[at]}` : [],
     );
     if (refused.length > 0) throw new CommandError(ExitCode.usage, refused.join('\n'));
-  } else if (changed.length === 0) remark('no waiting job to change');
-  else (options.json === true ? remark : print)(`set priority ${priority} for ${count(changed.length, 'job')}`);
+  } else if (changed.length === 0) printNotice('no waiting job to change');
+  else (options.json === true ? printNotice : print)(`set priority ${priority} for ${count(changed.length, 'job')}`);
   if (sent.length > 0)
-    remark(`left out: ${count(sent.length, 'job')} waiting at a gateway; ${resubmitAdvice('ID', priority)}`);
+    printNotice(`left out: ${count(sent.length, 'job')} waiting at a gateway; ${resubmitAdvice('ID', priority)}`);
   printForeignCount(foreign);
   return ExitCode.done;
 }

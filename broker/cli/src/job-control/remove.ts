@@ -24,7 +24,7 @@ import { readSteps, stepRefusal } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { inDependencyOrder, type JobViews, readViews } from './dependency-order.js';
 
 const FINISHED: readonly JobState[] = ['done', 'failed', 'cancelled'];
@@ -63,12 +63,12 @@ export async function remove(ids: readonly string[], options: RemoveOptions): Pr
   else if (removed.size > 0 || filter !== undefined) print(`removed ${count(removed.size, 'job')}`);
   const refused = [...refusals].map(([id, why]) => `${shortId({ id })} is kept: ${why}`);
   if (filter === undefined && refused.length > 0) throw new CommandError(ExitCode.usage, refused.join('\n'));
-  for (const line of refused.slice(0, REFUSALS_SHOWN)) remark(line);
-  if (refused.length > REFUSALS_SHOWN) remark(`${refused.length - REFUSALS_SHOWN} more are kept`);
+  for (const line of refused.slice(0, REFUSALS_SHOWN)) printNotice(line);
+  if (refused.length > REFUSALS_SHOWN) printNotice(`${refused.length - REFUSALS_SHOWN} more are kept`);
   printForeignCount(foreign);
   if (ofPrograms > 0) {
     const why = 'which may not have fetched the result; to remove those too, name their --task';
-    remark(`left out: ${count(ofPrograms, 'job')} of a program, a watch or another user, ${why}`);
+    printNotice(`left out: ${count(ofPrograms, 'job')} of a program, a watch or another user, ${why}`);
   }
   return ExitCode.done;
 }

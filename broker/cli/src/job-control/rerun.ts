@@ -33,7 +33,7 @@ import { stdinFrom } from '../submit/job-stdin.js';
 import { type EnvFlags, namesOf, readEnvFlags } from '../submit/job-variables.js';
 import { type Order, openOrders, withOrder } from '../submit/order-writer.js';
 import { lookUpTask, withTaskHost } from '../submit/task-host.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { follow } from '../wait/follow.js';
 import { followSubmitted } from '../wait/follow-output.js';
 import { OutcomeSpool } from '../wait/outcome-spool.js';
@@ -79,7 +79,7 @@ export async function rerun(words: readonly string[], options: RerunOptions): Pr
     const plans = new Map(
       await inBatches(jobs, async (job) => [job.id, await planRerun(client, job, together, options)] as const),
     );
-    for (const note of new Set([...plans.values()].flatMap(({ notes }) => notes))) remark(note);
+    for (const note of new Set([...plans.values()].flatMap(({ notes }) => notes))) printNotice(note);
     const spool = new OutcomeSpool(client);
     const newJobs = new Map<string, JobHandle>();
     const printIds = (): void => {

@@ -15,7 +15,7 @@ import type { JobEntry } from '../client/jobs/history.js';
 import { readUpStatus } from '../client/state-dir/status-file.js';
 import { namesOf, ownValues, warnOfOtherValues } from '../submit/job-variables.js';
 import { lookUpTask } from '../submit/task-host.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 
 /**
  * Retries a job while holding its claim file, which proves that the host's owner is asking. The broker requires that if
@@ -48,7 +48,7 @@ export async function renewValues(client: BrokerClient, jobs: readonly JobEntry[
     const brought = hasCommandOrder(id) ? renewOrder(stateDir, id, (note) => notes.add(note)) : [];
     cases.set(JSON.stringify([task, brought]), [task, brought]);
   }
-  for (const note of notes) remark(note);
+  for (const note of notes) printNotice(note);
   for (const [task, brought] of cases.values()) warnOfOtherValues(await lookUpTask(client, task), brought);
 }
 

@@ -26,7 +26,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { kindOf, type PrintOptions, printOutcome } from '../run/outcome.js';
 import { withTaskHost } from '../submit/task-host.js';
 import { count } from '../terminal/amounts.js';
-import { print, printJson, printJsonText, remark } from '../terminal/terminal.js';
+import { print, printJson, printJsonText, printNotice } from '../terminal/terminal.js';
 import { follow } from '../wait/follow.js';
 import { endOf } from '../wait/job-end.js';
 import { OutcomeSpool } from '../wait/outcome-spool.js';
@@ -56,7 +56,7 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
   });
   printForeignCount(foreign);
   if (jobs.length === 0) {
-    remark(`no ${states.join(' or ')} job to retry`);
+    printNotice(`no ${states.join(' or ')} job to retry`);
     return ExitCode.done;
   }
   return withTaskHost({ ...options, isBatch: jobs.length > 1 }, async (client, releaseHost) => {
@@ -80,9 +80,9 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
           },
           true,
         );
-      else (wait ? remark : print)(`${shortId({ id })} is queued again${more}`);
+      else (wait ? printNotice : print)(`${shortId({ id })} is queued again${more}`);
       const note = skippedStepsText(id, steps);
-      if (note !== undefined) remark(`note: ${shortId({ id })} ${note}`);
+      if (note !== undefined) printNotice(`note: ${shortId({ id })} ${note}`);
     }
     const refused = [...refusals].map(([id, why]) => `${shortId({ id })} cannot be retried: ${why}`);
     if (filter === undefined && refused.length > 0) throw new CommandError(ExitCode.usage, refused.join('\n'));
@@ -90,7 +90,7 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
     if (filter !== undefined) {
       const total = new Set([...queued.map(({ id }) => id), ...[...retried.values()].flat()]).size;
       const rest = refused.length === 0 ? '' : `; ${refused.length} cannot be retried`;
-      remark([...refused.slice(0, REFUSALS_SHOWN), `queued ${count(total, 'job')} again${rest}`].join('\n'));
+      printNotice([...refused.slice(0, REFUSALS_SHOWN), `queued ${count(total, 'job')} again${rest}`].join('\n'));
     }
     if (!wait) return ExitCode.done;
     const spool = new OutcomeSpool(client);

@@ -71,7 +71,7 @@ describe('--find', { timeout: 180_000 }, () => {
     const hold = ['sh', '-c', 'until test -e go; do sleep 0.1; done'];
     await user.ok('cancel', '--find', 'sleep 600');
     await user.ok('submit', '--name', 'paris/1 lyon/1', '--', ...hold);
-    // The remark about these sessions shows that a wait has begun.
+    // The notice about these sessions shows that a wait has begun.
     await client.openSession({ sessionId: 't', task: 'remote', labels: { jobId: 'g-2', name: 'paris/ lyon/' } });
     await client.enqueue({ task: 'remote', args: {}, sessionId: 't', timeoutMs: 600_000 });
     const waits = ['paris/', 'lyon/'].map((text) => user.start('wait', '--find', text));

@@ -12,7 +12,7 @@ import { readUpStatus } from '../client/state-dir/status-file.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatMoment } from '../terminal/amounts.js';
-import { type ColorFlag, colorsFor, lineWidth, plain, print, printJson, remark } from '../terminal/terminal.js';
+import { type ColorFlag, colorsFor, lineWidth, plain, print, printJson, printNotice } from '../terminal/terminal.js';
 import { jobTable } from './job-table.js';
 import { noHostText, resultText, tookText, withoutHost, withResult } from './job-text.js';
 import { readTotals, standstillText, summary } from './job-totals.js';
@@ -99,16 +99,16 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   if (standstill !== undefined) print(plain(standstill));
   if (failure !== undefined)
     print(`Latest failure: ${formatId(failure)} ${colors.red(plain(resultText(failure, formatId)))}`);
-  for (const warning of warnings) remark(warning);
-  for (const outage of outages) remark(outageText(outage));
+  for (const warning of warnings) printNotice(warning);
+  for (const outage of outages) printNotice(outageText(outage));
   if (counted.some(({ state }) => state === 'waiting') && !hostRuns) print(noHostText(options));
   return ExitCode.done;
 }
 
 async function warnAboutHost(stateDir: string, version: string | undefined): Promise<void> {
   for (const { message, fix } of versionWarnings(version, readUpStatus(stateDir)))
-    remark(`warning: ${message}; ${fix}`);
-  if ((await readBridgeStatus(stateDir)).pausedByGateway) remark(`this host is ${GATEWAY_PAUSE}`);
+    printNotice(`warning: ${message}; ${fix}`);
+  if ((await readBridgeStatus(stateDir)).pausedByGateway) printNotice(`this host is ${GATEWAY_PAUSE}`);
 }
 
 /**

@@ -25,7 +25,14 @@ import { readJobRecord } from '../logs/job-log.js';
 import { outputTails } from '../logs/job-output.js';
 import { count, formatMoment } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS, table } from '../terminal/table.js';
-import { type ColorFlag, type Colors, colorsFor, print, printJsonWithResult, remark } from '../terminal/terminal.js';
+import {
+  type ColorFlag,
+  type Colors,
+  colorsFor,
+  print,
+  printJsonWithResult,
+  printNotice,
+} from '../terminal/terminal.js';
 import { firstFailure, type JobDetails, readDetails } from './job-details.js';
 import { noHostText, paint, stateText, stepText, tookText, withoutHost, withResult } from './job-text.js';
 import { retryAdvice, stepAdvice } from './retry-advice.js';
@@ -107,7 +114,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   print(...(await deadlineLines(job, host.stateDir)));
   for (const note of [...warnings, ...unsuccessfulStepNotes(job, steps)]) print(note);
   if (waiting?.reason === 'executor') print(...executorCrashes(host.stateDir, job.task));
-  for (const outage of outagesOf([job])) remark(outageText(outage));
+  for (const outage of outagesOf([job])) printNotice(outageText(outage));
   for (const { message } of notices) print(`note: ${message}`);
   if (details !== undefined)
     print('', ...factLines(withInterruptions(details, interruptions), job, host.stateDir, isWhole, colors, formatId));

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { DevicePublicKey } from '../host/device-key.js';
 import { count } from '../terminal/amounts.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import { awaitDecision } from './device-grant.js';
 import { type PairingRecord, readRecords, removeRecord, writeRecord } from './pairing-record.js';
 import {
@@ -68,7 +68,7 @@ async function awaitApproval(applicant: Applicant, grant: Grant): Promise<Approv
     poll: () => pollAndStore(applicant, grant),
     now: Date.now,
     sleep,
-    onFailure: (why) => remark(`! ${why}; still waiting`),
+    onFailure: (why) => printNotice(`! ${why}; still waiting`),
   });
   if (decision.kind === 'approved') return decision.approval;
   if (decision.kind === 'failed') throw undecided(`the code has expired, and ${decision.why}`, ExitCode.notPaired);
@@ -98,7 +98,7 @@ async function pollAndStore(applicant: Applicant, grant: Grant): Promise<Polled>
   const defer = (signal: NodeJS.Signals): void => {
     deferred = signal;
     release();
-    remark('Stopping after the platform has answered. Press Ctrl-C again to stop now.');
+    printNotice('Stopping after the platform has answered. Press Ctrl-C again to stop now.');
   };
   for (const signal of SIGNALS) process.on(signal, defer);
   try {

@@ -12,7 +12,7 @@ import { z } from 'zod';
 import { callGateway } from '../client/connect/gateway-call.js';
 import { senderFiles, storedCredential } from '../config/sender-credential.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { printJson, remark } from '../terminal/terminal.js';
+import { printJson, printNotice } from '../terminal/terminal.js';
 import { invitationOf, knownRunner } from './by-invitation.js';
 import { configuredBridge, type JoinRequest, readAuthority } from './joining.js';
 import { findAuthority, refusal } from './pair.js';
@@ -97,7 +97,7 @@ export async function joinAsSender(
   say(`Its token is in ${tokenFile}${isReplaced ? ', in place of the earlier one' : ''}. Keep it secret.`);
   if (ca !== undefined) say(`The gateway's CA is in ${caFile}.`);
   say(`To send work, write gateway = "${gateway.origin}" in a [[task]] or a [[watch]], or pass --gateway to "run".`);
-  if (options.service === true) remark('! A sender needs no service, so --service installed none.');
+  if (options.service === true) printNotice('! A sender needs no service, so --service installed none.');
   if (options.json === true) {
     printJson({
       schema: 'reelhost.sender-join/1',

@@ -6,7 +6,7 @@ import { defaultKeyFile } from '../host/device-command.js';
 import { refuseUsedConfig } from '../setup/config-file.js';
 import { ask, canAsk } from '../setup/question.js';
 import { deviceKey, gatewayEntry } from '../setup/setup.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import { obtainApproval } from './approval.js';
 import { namesGateway, trustOf } from './gateway-trust.js';
 import {
@@ -90,7 +90,7 @@ async function requireTrust(
   if (trust.kind === 'own' || allowed.some((text) => text !== undefined && namesGateway(text, trust.url))) return;
   const what = `${platform.host} names the gateway ${trust.url.host}, which is outside its domain`;
   if (canAsk()) {
-    remark(`${what}. That gateway would send this host its jobs.`);
+    printNotice(`${what}. That gateway would send this host its jobs.`);
     if (/^y(?:es)?$/i.test(await ask('Connect to it? [y/N] '))) return;
   }
   const advice = `If you trust it, run the command again with --allow-gateway ${shellWord(trust.url.hostname)}; the approval is kept`;

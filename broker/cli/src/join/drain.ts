@@ -12,7 +12,7 @@ import { LEAVE_NOTE, writeLeavesBy, writePause } from '../client/state-dir/work-
 import type { UpConfig } from '../config/config.js';
 import { CommandError } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 
 const POLL_MS = 100;
 /** How long the pause outlasts the wait if the command is killed. */
@@ -42,8 +42,8 @@ export async function whileDrained<T>(stateDir: string, limitSec: number, work: 
       if (running > 0 && readGate(stateDir).holdsRunning) writeLeavesBy(stateDir, new Date(deadline).toISOString());
       if (isAnnounced || running + relayed === 0) continue;
       const left = running > 0 ? count(running, 'job') : count(relayed, 'model request');
-      remark(`Waiting up to ${limitSec} s for ${left} of the gateway to finish.`);
-      for (const line of drainRiskLines(jobs, readGate(stateDir).holdsRunning)) remark(line);
+      printNotice(`Waiting up to ${limitSec} s for ${left} of the gateway to finish.`);
+      for (const line of drainRiskLines(jobs, readGate(stateDir).holdsRunning)) printNotice(line);
       isAnnounced = true;
     }
     return await work();
@@ -75,7 +75,7 @@ export async function stopBridge({ stateDir, file }: UpConfig): Promise<boolean>
     await askUp(stateDir, up, { type: 'reload' });
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
-    remark(`! The running host keeps its bridge (${error.message}). Stop it: reelhost stop`);
+    printNotice(`! The running host keeps its bridge (${error.message}). Stop it: reelhost stop`);
     return false;
   }
   const hasBridge = (): boolean => readUpStatus(stateDir)?.parts.some(({ name }) => name === 'bridge') === true;

@@ -17,7 +17,7 @@ import { installService } from '../service/service.js';
 import { writeConfig } from '../setup/config-file.js';
 import { checkComputer, printReadiness } from '../setup/setup.js';
 import { readHostStatus } from '../status/host-status.js';
-import { type ColorFlag, print, printJson, remark } from '../terminal/terminal.js';
+import { type ColorFlag, print, printJson, printNotice } from '../terminal/terminal.js';
 import { up } from '../up/up.js';
 import { joinAsSender, senderInvitation } from './as-sender.js';
 import { joinByApproval } from './by-approval.js';
@@ -50,7 +50,7 @@ export async function joinGateway(address: string, words: readonly string[], opt
     stores: (options.allowStore ?? []).map(readStore),
     allowGateway: options.allowGateway,
     replace: options.replace === true,
-    say: options.json === true ? remark : print,
+    say: options.json === true ? printNotice : print,
   };
   const asSender = isInvited ? await senderInvitation(request, words) : undefined;
   if (asSender !== undefined) return await joinAsSender(request, asSender, options);
@@ -66,7 +66,7 @@ export async function joinGateway(address: string, words: readonly string[], opt
   say(isChanged ? `Wrote ${config}.` : `${config} is unchanged.`);
   const keyFile = (await configuredBridge(places))?.device_key ?? null;
   if (keyFile !== null) say(`This host's private key is ${keyFile}. Keep it secret.`);
-  if (joined.storeAdvice !== undefined) remark(joined.storeAdvice);
+  if (joined.storeAdvice !== undefined) printNotice(joined.storeAdvice);
 
   const next = faults.length > 0 ? 'reelhost doctor' : 'reelhost up';
   if (options.json === true) {

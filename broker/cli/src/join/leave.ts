@@ -12,7 +12,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { emptySourceCache } from '../host/cache-command.js';
 import { readDeviceKey } from '../host/device-key.js';
 import { removeGateway } from '../setup/config-file.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { forgetBridge, stopBridge, whileDrained } from './drain.js';
 import { type Bridge, type PlatformDevice, platformDeviceOf, readAuthority } from './joining.js';
 import { type PairingRecord, readRecords, removeRecord, writeRecord } from './pairing-record.js';
@@ -121,7 +121,7 @@ function platformOf({ platform, caFile }: Pick<PairingRecord, 'platform' | 'caFi
 }
 
 function failUnlessForced(cause: CommandError, { force }: LeaveOptions): void {
-  if (force === true) return remark(`! ${cause.message}`);
+  if (force === true) return printNotice(`! ${cause.message}`);
   const advice = 'Nothing was changed. Try again, or add --force to leave without telling the platform';
   throw new CommandError(cause.code, `${cause.message}. ${advice}`, { cause });
 }
@@ -137,5 +137,5 @@ function describe({ platform, deviceId }: PlatformDevice, outcome: Outcome): str
 }
 
 function say({ json }: LeaveOptions, text: string): void {
-  (json === true ? remark : print)(text);
+  (json === true ? printNotice : print)(text);
 }

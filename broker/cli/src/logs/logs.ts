@@ -16,7 +16,7 @@ import { describeStep } from '../client/steps/steps.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import type { LoggedEvent } from '../core/log-format.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { type ColorFlag, colorsFor, print, printJson, remark } from '../terminal/terminal.js';
+import { type ColorFlag, colorsFor, print, printJson, printNotice } from '../terminal/terminal.js';
 import { namesJob } from './job-log.js';
 import { partFilter } from './part-log.js';
 
@@ -48,7 +48,7 @@ export async function logs(options: LogsOptions): Promise<number> {
     throw new CommandError(ExitCode.notRunning, `there is no log in ${stateDir}: ${advice}`);
   }
   const isOfPart = options.name === undefined ? undefined : await partFilter(stateDir, options.name);
-  if (options.job !== undefined && options.json !== true) await remarkOnStep(options.job, options);
+  if (options.job !== undefined && options.json !== true) await printStepNotice(options.job, options);
   const colors = colorsFor(process.stdout, options.color);
   const show = (event: LoggedEvent): void => {
     if (options.json === true) printJson(event, true);
@@ -94,7 +94,7 @@ export async function logs(options: LogsOptions): Promise<number> {
  * Prints which step the job is, if it is one. It waits only briefly and ignores errors, because the log is needed most
  * when the broker is stuck.
  */
-async function remarkOnStep(id: string, options: PathOptions): Promise<void> {
+async function printStepNotice(id: string, options: PathOptions): Promise<void> {
   const { socket } = runningHost(options);
   const ask = async (client: BrokerClient): Promise<string | undefined> =>
     describeStep(client, await findJob(client, id));
@@ -102,7 +102,7 @@ async function remarkOnStep(id: string, options: PathOptions): Promise<void> {
     ? askBroker(socket, ANSWER_WITHIN_MS, ask)
     : withBroker({ ...options, brokerWithinMs: 0, isBrief: true }, ask);
   const step = await asked.catch(() => undefined);
-  if (step !== undefined) remark(step);
+  if (step !== undefined) printNotice(step);
 }
 
 /** Polls until the job has ended. An unknown job is no error, because a gateway's job may still arrive. */

@@ -5,7 +5,7 @@ import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
 import type { BrokerClient } from '@reelhost/sdk';
 import { inspect, requireStateDir } from '../client/connect/connection.js';
 import { LISTS, UNFINISHED } from '../client/jobs/job-filter.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import { streamsOf } from './streams.js';
 import { type Command, titleOf } from './submit.js';
 
@@ -40,7 +40,7 @@ export async function warnOfDuplicate(client: BrokerClient, command: Command): P
       const order = itsTitle === title ? readLocalOrder(requireStateDir(client), id) : null;
       if (order === null || commandKey(order) !== key) continue;
       const advice = `if you need it only once, run: reelhost cancel ${id}`;
-      return remark(
+      return printNotice(
         `warning: job ${id.slice(0, 8)} is already doing this work, and this command repeats it; ${advice}`,
       );
     }

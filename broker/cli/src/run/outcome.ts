@@ -2,7 +2,7 @@
 import type { JobOutcome, OutcomeError } from '@reelhost/sdk';
 import { fieldsOf, isFields, listOf, numberOf, textOf } from '../core/json-fields.js';
 import { formatDuration, formatSize } from '../terminal/amounts.js';
-import { print, remark } from '../terminal/terminal.js';
+import { print, printNotice } from '../terminal/terminal.js';
 import { noticesOf, printPresetResult } from './preset-result.js';
 
 /** Says how to print an outcome: what the user has already seen, and which stream gets the summary. */
@@ -83,25 +83,25 @@ export function printOutcome(
 ): void {
   if (outcome.state === 'completed') {
     const result = fieldsOf(outcome.result);
-    if (result['skipped'] === true) return remark(`${jobId.slice(0, 8)} is skipped; no output was written`);
+    if (result['skipped'] === true) return printNotice(`${jobId.slice(0, 8)} is skipped; no output was written`);
     // At a low log level ffmpeg has shown only its errors, so omit the notice that points to them.
     const notices = noticesOf(result)
       .filter(({ code }) => code !== 'ffmpeg_errors' || summary !== 'none')
       .filter(({ code }) => (code !== 'one_piece' && code !== 'started_over') || !isLogShown);
     if (printPresetResult({ ...result, notices })) return;
-    if (summary !== 'none') (summary === 'stdout' ? print : remark)(summaryOf(result));
+    if (summary !== 'none') (summary === 'stdout' ? print : printNotice)(summaryOf(result));
     return;
   }
   const { type, message, details } = outcome.error;
   const left = kind === 'unchecked' ? 'the partial output was kept' : 'no output was written';
-  if (outcome.state === 'cancelled') return remark(`${jobId.slice(0, 8)} is cancelled; ${left}`);
+  if (outcome.state === 'cancelled') return printNotice(`${jobId.slice(0, 8)} is cancelled; ${left}`);
   const log = textOf(fieldsOf(details)['stderrTail']) ?? '';
-  if (type === 'ffmpeg_failed' && log !== '' && (!isLogShown || kind === 'preset')) remark(log.trimEnd());
-  if (isStep !== true) remark(`reelhost: ${message}`);
+  if (type === 'ffmpeg_failed' && log !== '' && (!isLogShown || kind === 'preset')) printNotice(log.trimEnd());
+  if (isStep !== true) printNotice(`reelhost: ${message}`);
   const isMistake = MISTAKES.test(textOf(fieldsOf(details)['rule']) ?? '');
   if (kind === 'command' && !isMistake && (type === 'argv_not_allowed' || WITHHELD.test(log))) {
-    remark('If you trust the command and its media, run it without validator and sandbox:');
-    remark('  reelhost run --unchecked -- ffmpeg …');
+    printNotice('If you trust the command and its media, run it without validator and sandbox:');
+    printNotice('  reelhost run --unchecked -- ffmpeg …');
   }
 }
 

@@ -9,7 +9,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isStdin, jobFile, type LocalPipes, openOrders } from '@reelhost/daemon/local-run';
 import { processMark } from '@reelhost/daemon/processes';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import { operandsOf, streamsOf } from './streams.js';
 
 /** The sockets of one job. */
@@ -82,7 +82,7 @@ export async function openPipes(argv: readonly string[], stateDir: string, broke
     for (const closer of closers.splice(0).reverse()) closer();
   };
   process.once('exit', close);
-  const waiting = setTimeout(() => remark(WAITING), WAITING_AFTER_MS).unref();
+  const waiting = setTimeout(() => printNotice(WAITING), WAITING_AFTER_MS).unref();
   const listen = async (name: string, use: (socket: Socket) => void): Promise<string> => {
     const server = createServer((socket) => {
       server.close();

@@ -1,7 +1,7 @@
 /** Prints what a preset job reports: its notices, and the plan of a dry run. */
 import type { Notice } from '@reelhost/media';
 import { fieldsOf, isFields, listOf, numberOf, textOf } from '../core/json-fields.js';
-import { print, printable, remark } from '../terminal/terminal.js';
+import { print, printable, printNotice } from '../terminal/terminal.js';
 
 /** The notices in the result of a local job. */
 export function noticesOf(result: unknown): Notice[] {
@@ -14,7 +14,7 @@ export function printPresetResult(result: unknown): boolean {
   const { plan } = fieldsOf(result);
   const notes = noticesOf(result).map(({ message }) => `note: ${message}`);
   if (!isFields(plan)) {
-    for (const note of notes) remark(note);
+    for (const note of notes) printNotice(note);
     return false;
   }
   const streams = listOf(plan['streams'])

@@ -37,7 +37,7 @@ import { type PathOptions, runningHost } from '../config/paths.js';
 import { type PresetFlags, presetCommand, presetOrder } from '../config/presets.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { ProgressLine } from '../terminal/progress-line.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { type Confinement, readConfinement, unconfinedWarning } from './confinement.js';
 import { type DistributionFlags, distributionOf } from './distribution.js';
 import { findDuplicateWithChunks, warnOfDuplicate } from './duplicates.js';
@@ -100,13 +100,13 @@ export async function run(words: readonly string[], options: RunOptions): Promis
   if (options.gateway !== undefined && Object.values(streamsOf(argv)).includes(true))
     throw new CommandError(ExitCode.usage, '--gateway cannot pass standard input or output; name files');
   if (process.env['FFREPORT'] && options.unchecked !== true)
-    remark('reelhost: FFREPORT needs --unchecked and is ignored');
-  if (options.unchecked === true && preset !== undefined) remark('--unchecked has no effect on a preset');
+    printNotice('reelhost: FFREPORT needs --unchecked and is ignored');
+  if (options.unchecked === true && preset !== undefined) printNotice('--unchecked has no effect on a preset');
   else if (options.unchecked === true) {
-    remark(
+    printNotice(
       'unchecked: this command runs as plain ffmpeg would, without sandbox. It can read and write all your files,',
     );
-    remark('and an unfinished output stays. Do this only with media and a command that you trust.');
+    printNotice('and an unfinished output stays. Do this only with media and a command that you trust.');
   }
   const ffmpeg = meantFfmpeg(words[0] ?? '');
   const unchecked = options.unchecked === true;
@@ -134,7 +134,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
   const step = stepOf(options);
   const isNested = step?.parent !== undefined;
   const isSilent = isQuiet(command.argv) && !process.stderr.isTTY;
-  const note = isSilent ? () => undefined : remark;
+  const note = isSilent ? () => undefined : printNotice;
   let client = await (isNested ? openJobHost(options) : openHost(options, note));
   const releaseHost = isNested ? () => undefined : keepHost(client, options, note);
   const signals = isNested ? new StepSignals(client) : undefined;
@@ -143,7 +143,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     const stateDir = requireStateDir(client);
     const begun = options.after === undefined && !isNested ? await findDuplicateWithChunks(client, command) : undefined;
     let id = begun ?? newJobId();
-    if (begun !== undefined) remark(`job ${id.slice(0, 8)} is already running this command; following it`);
+    if (begun !== undefined) printNotice(`job ${id.slice(0, 8)} is already running this command; following it`);
     else if (!isNested) await warnOfDuplicate(client, command);
     const work = [command.argv, command.cwd, command.unchecked, command.preset, command.chunkSec];
     // Add `allowDamaged` only if it is set, so that other steps keep the hash that earlier releases have stored.
@@ -175,10 +175,10 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
       else ended = await follow(client, job, pipes, showsProgress ? line : undefined);
       if (ended !== undefined) break;
       line.clear();
-      remark('lost the host; restarting it');
+      printNotice('lost the host; restarting it');
       await client.close();
-      client = await openHost(options, remark).catch((error: unknown) => {
-        remark(`the job was submitted and may still run; see: reelhost jobs ${id}`);
+      client = await openHost(options, printNotice).catch((error: unknown) => {
+        printNotice(`the job was submitted and may still run; see: reelhost jobs ${id}`);
         throw error;
       });
       job = client.attach(id);
@@ -205,7 +205,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
       !isLogShown &&
       (hadLog(outcome, command) || readLocalOrder(stateDir, id) === null)
     )
-      remark(
+      printNotice(
         `reelhost: step "${step.name}" has succeeded, but its log is no longer kept; ${await startAfresh(client, step.parent)}`,
       );
     // Check the sandbox again, because a paused host may have started its executor only after the first check.
@@ -219,7 +219,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     else printOutcome(id, outcome, { kind, isLogShown, summary, isStep: step !== undefined });
     if (outcome.state === 'completed') return ExitCode.done;
     if (isCancelled) return INTERRUPTED;
-    if (step !== undefined) remark(stepFailure(step, outcome.error));
+    if (step !== undefined) printNotice(stepFailure(step, outcome.error));
     if (outcome.error.type.endsWith('_unavailable')) return ExitCode.unhealthy;
     return (
       (isReplayed && stoppedStepCode(outcome.error)) ||
@@ -254,7 +254,7 @@ async function reportConfinement(client: BrokerClient, command: Command, known?:
   if (kindOf(command) === 'unchecked') return { sandbox: 'none', unconfined: '--unchecked' };
   if (known?.unconfined !== undefined) return known;
   const now = await readConfinement(client);
-  if (now.unconfined !== undefined) remark(unconfinedWarning(now.unconfined));
+  if (now.unconfined !== undefined) printNotice(unconfinedWarning(now.unconfined));
   return now.sandbox === null ? (known ?? now) : now;
 }
 

@@ -3,7 +3,7 @@
  * has other rules for steps such as `/5`.
  */
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 
 const NICKNAMES = new Map([
   ['@hourly', '0 * * * *'],
@@ -73,7 +73,9 @@ function withSteps(part: string, { field, min, max }: Field): string {
   }
   if (part === '*/1') return '*';
   if (Number(part.split('/')[1]) > max - min + 1)
-    remark(`warning: --cron: the ${field} "${part}" matches only its first value; for a longer interval use --every`);
+    printNotice(
+      `warning: --cron: the ${field} "${part}" matches only its first value; for a longer interval use --every`,
+    );
   const [, from, to, step = ''] = /^(\d+)(?:-(\d+))?(\/\d+)?$/.exec(part) ?? [];
   if (Number(to) < Number(from)) {
     const advice = step === '' ? `write ${from}-${max},${min}-${to}` : 'list its values, with commas';

@@ -15,7 +15,7 @@ import type { PathOptions } from '../config/paths.js';
 import { ExitCode, usage } from '../exit-codes.js';
 import { serveCommands } from '../submit/command-job.js';
 import { lookUpTask, withTaskHost } from '../submit/task-host.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { follow } from '../wait/follow.js';
 import { withCommand } from './scheduled-work.js';
 import { requireSchedule } from './schedules.js';
@@ -37,10 +37,10 @@ export async function runSchedule(name: string, options: RunScheduleOptions): Pr
     const facts = isCommandTask(task) ? undefined : await lookUpTask(client, task);
     const id = await queueJob(client, schedule);
     releaseHost();
-    if (facts?.warning !== undefined) remark(`warning: ${facts.warning}`);
+    if (facts?.warning !== undefined) printNotice(`warning: ${facts.warning}`);
     if (wait) {
       const interrupt = interruptSignal();
-      remark(`queued ${id}`);
+      printNotice(`queued ${id}`);
       return follow(client, [{ handle: client.attach(id) }], { asRecords: json, interrupt, cancels: true });
     }
     if (json) printJson({ schema: 'reelhost.submit/1', id, task }, true);

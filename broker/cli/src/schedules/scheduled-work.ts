@@ -28,7 +28,7 @@ import { readOperands } from '../submit/operands.js';
 import { withOrder } from '../submit/order-writer.js';
 import { lookUpTask, requireArguments } from '../submit/task-host.js';
 import { meansTask } from '../submit/task-or-command.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 
 type Declaration = Omit<Parameters<BrokerClient['schedule']>[0], 'task' | 'args'>;
 type OpenHost = () => Promise<BrokerClient>;
@@ -64,7 +64,7 @@ export async function readScheduledWork(
     const request = { ...declaration, ...submitter(client), task, args };
     await requireDemands(client, request, facts.demands);
     await client.schedule(request);
-    if (facts.warning !== undefined) remark(`warning: ${facts.warning}`);
+    if (facts.warning !== undefined) printNotice(`warning: ${facts.warning}`);
     warnOfScheduledValues(facts);
   };
   return { name: task, declare };

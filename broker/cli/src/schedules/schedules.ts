@@ -17,7 +17,7 @@ import type { CommandFlags } from '../submit/command-job.js';
 import { withTaskHostOnDemand } from '../submit/task-host.js';
 import { formatDuration, formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { numericCron } from './cron-text.js';
 import { type LastJob, lastJobText, readLastJob } from './last-job.js';
 import { readScheduledWork, withCommand } from './scheduled-work.js';
@@ -104,16 +104,17 @@ export async function addSchedule(
     };
     const declaredAt = Date.now();
     await work.declare(declaration, before);
-    if (timezone && isZoneName(timezone)) await remarkOnZone(timezone);
+    if (timezone && isZoneName(timezone)) await printZoneNotice(timezone);
     const added = await find();
-    if (added?.nextAt === null) remark('warning: --cron: no date matches, so this schedule never fires');
+    if (added?.nextAt === null) printNotice('warning: --cron: no date matches, so this schedule never fires');
     const lastJob = added === undefined ? null : await readLastJob(client, added);
-    if (added !== undefined) remarkOnEarlierJob(added, lastJob);
+    if (added !== undefined) printEarlierJobNotice(added, lastJob);
     if (options.json === true)
       printJson({ schema: 'reelhost.schedule/1', ...(added && withCommand(added, requireStateDir(client))) });
     else {
       print(name);
-      if (added) remark(`${before ? 'saved' : 'added'}: ${whenText(added)}; ${dueText(added, lastJob, declaredAt)}`);
+      if (added)
+        printNotice(`${before ? 'saved' : 'added'}: ${whenText(added)}; ${dueText(added, lastJob, declaredAt)}`);
     }
     return ExitCode.done;
   });
@@ -123,10 +124,10 @@ export async function addSchedule(
  * Prints a note if an earlier job holds the schedule up. A schedule is identified by its name, even after a removal, so
  * `--overlap` counts that job.
  */
-function remarkOnEarlierJob({ id, lastAt, lastJobId, overlap }: ScheduleEntry, lastJob: LastJob | null): void {
+function printEarlierJobNotice({ id, lastAt, lastJobId, overlap }: ScheduleEntry, lastJob: LastJob | null): void {
   if (lastAt !== null || lastJobId === null || overlap === 'allow' || lastJob?.endedAt !== null) return;
   const effect = overlap === 'skip' ? 'skips its times' : 'waits';
-  remark(`note: ${id} ${effect} until its earlier job ${shortId({ id: lastJobId })} has ended (see --overlap)`);
+  printNotice(`note: ${id} ${effect} until its earlier job ${shortId({ id: lastJobId })} has ended (see --overlap)`);
 }
 
 /**
@@ -150,11 +151,11 @@ function requireHostZone(): string {
  * Prints the place that an abbreviation such as EST or PST stands for, because its clocks may surprise the user. It
  * also warns of a problem with the zone's rules.
  */
-async function remarkOnZone(zone: string): Promise<void> {
+async function printZoneNotice(zone: string): Promise<void> {
   const place = new Intl.DateTimeFormat('en-US', { timeZone: zone }).resolvedOptions().timeZone;
-  if (!zone.includes('/') && place.includes('/')) remark(`note: ${zone} means ${place}`);
+  if (!zone.includes('/') && place.includes('/')) printNotice(`note: ${zone} means ${place}`);
   const fault = await zoneRulesFault(zone);
-  if (fault !== undefined) remark(`warning: ${fault}; ${ZONE_RULES_FIX}`);
+  if (fault !== undefined) printNotice(`warning: ${fault}; ${ZONE_RULES_FIX}`);
 }
 
 /** Removes the schedules. If any name is unknown, none is removed. */

@@ -22,7 +22,7 @@ import { hostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { type HostStatus, readHostStatus } from '../status/host-status.js';
 import { formatDuration } from '../terminal/amounts.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { isForExecutors } from '../up/plan/executor-plan.js';
 import { checkParts } from '../up/plan/part-check.js';
 import { planParts } from '../up/plan/plan.js';
@@ -87,7 +87,7 @@ export async function installService(options: { config?: string; print?: boolean
     print(`wrote ${manager.file}, runs as ${userInfo().username}`);
     if (linger !== null) print(`! ${linger.message}`, `  ${linger.fix}`);
     if (state === 'healthy') print(`started, ready after ${formatDuration(Date.now() - startedAt)}`);
-    else remark(`it is not ready yet: ${troubles.map(({ message }) => message).join('; ')}\nsee: reelhost doctor`);
+    else printNotice(`it is not ready yet: ${troubles.map(({ message }) => message).join('; ')}\nsee: reelhost doctor`);
   }
   return state === 'healthy' ? ExitCode.done : ExitCode.unhealthy;
 }
@@ -155,7 +155,7 @@ function serviceEnvironment(env: NodeJS.ProcessEnv): Record<string, string> {
   const wanted = Object.entries(env).filter((entry): entry is [string, string] => isWanted(entry[0]) && !!entry[1]);
   const secret = wanted.filter(([, value]) => /:\/\/[^/]*@/.test(value)).map(([name]) => name);
   if (secret.length > 0)
-    remark(`! ${secret.join(', ')} has a password and is left out: set it for the service yourself`);
+    printNotice(`! ${secret.join(', ')} has a password and is left out: set it for the service yourself`);
   return Object.fromEntries(wanted.filter(([name]) => !secret.includes(name)));
 }
 

@@ -15,7 +15,7 @@ import { checkBroker, checkPlatform } from '../doctor/host-checks.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { defaultKeyFile } from '../host/device-command.js';
 import { createDeviceKey, type DevicePublicKey, readDeviceKey } from '../host/device-key.js';
-import { type ColorFlag, print, printJson, remark } from '../terminal/terminal.js';
+import { type ColorFlag, print, printJson, printNotice } from '../terminal/terminal.js';
 import { hasFfmpeg, offersOf } from '../up/plan/executor-plan.js';
 import { type GatewayEntry, readConfigToJoin, refuseUsedConfig, writeConfig } from './config-file.js';
 import { ask, canAsk } from './question.js';
@@ -42,7 +42,7 @@ export async function setup(gateway: string | undefined, options: SetupOptions):
       `${gateway} is not a gateway URL; write it like wss://runner.example.com/v1/connect. ${USE_JOIN}`,
     );
   }
-  const say = options.json === true ? remark : print;
+  const say = options.json === true ? printNotice : print;
   await refuseUsedConfig(paths, gateway !== undefined, replace);
   const results = await checkComputer(paths, gateway !== undefined, replace);
   const faults = results.filter(({ state }) => state === 'fail');
@@ -122,9 +122,9 @@ export async function printReadiness(
   const runsFfmpeg = kept === undefined || kept.executor.some(({ name }) => name === 'ffmpeg');
   const offered = kept === undefined ? [] : offersOf(kept).map(({ task }) => task);
   if (!runsFfmpeg && offered.length === 0) {
-    remark(`warning: ${paths.config} has no ffmpeg executor, so this host will take no ffmpeg jobs.`);
-    remark('To take them, append these lines to it, and run "reelhost reload" if the host is running:');
-    for (const line of LOCAL_HOST_CONFIG.trimEnd().split('\n')) remark(`  ${line}`);
+    printNotice(`warning: ${paths.config} has no ffmpeg executor, so this host will take no ffmpeg jobs.`);
+    printNotice('To take them, append these lines to it, and run "reelhost reload" if the host is running:');
+    for (const line of LOCAL_HOST_CONFIG.trimEnd().split('\n')) printNotice(`  ${line}`);
   }
   if (json === true) return;
   const faults = results.filter(({ state }) => state === 'fail');
@@ -152,6 +152,8 @@ function withoutId(gateway: string, { publicKey, file }: DevicePublicKey, option
   const next = `reelhost setup ${shellWord(gateway)} --device-id ID`;
   if (options.json === true) printJson({ schema: 'reelhost.setup/1', config: null, gateway, publicKey, next });
   else print(`public key  ${publicKey}`);
-  remark(`${USE_JOIN}\nOtherwise register the public key at the gateway (the private one is ${file}), then: ${next}`);
+  printNotice(
+    `${USE_JOIN}\nOtherwise register the public key at the gateway (the private one is ${file}), then: ${next}`,
+  );
   return ExitCode.notPaired;
 }

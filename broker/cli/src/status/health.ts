@@ -2,7 +2,7 @@
 
 import type { PathOptions } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { readHostStatus } from './host-status.js';
 
 /** The codes of the problems that matter to `--live`: a daemon does not run or does not answer. */
@@ -25,7 +25,7 @@ export async function health(options: PathOptions & { live?: boolean; json?: boo
     found.state === 'not_running' ? ExitCode.notRunning : troubles.length > 0 ? ExitCode.unhealthy : ExitCode.done;
   const mode = options.live === true ? 'live' : 'ready';
   const warnings = options.live === true ? [] : found.warnings;
-  if (options.json !== true) for (const { message } of warnings) remark(`warning: ${message}`);
+  if (options.json !== true) for (const { message } of warnings) printNotice(`warning: ${message}`);
   if (options.json === true)
     printJson({
       schema: 'reelhost.health/1',

@@ -1,7 +1,7 @@
 /** Builds one command for each line of the file of `submit --batch`, and validates all before any is submitted. */
 import { raw } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import { type CommandFlags, commandEnvironment, commandOf } from './command-job.js';
 import { LINE_PLACEHOLDER, mapLines, splitWords } from './command-list.js';
 import type { EnvFlags } from './job-variables.js';
@@ -40,6 +40,6 @@ export function commandBatch(
     const command = commandOf(argv, { ...env, templates }, { ...flags, ...outputs }, (text) => warnings.add(text));
     return { args, line, own: { command, ...(isInEnv && { environment: { ...environment, templates } }) } };
   });
-  for (const warning of warnings) remark(warning);
+  for (const warning of warnings) printNotice(warning);
   return { inputs, environment };
 }

@@ -15,7 +15,7 @@ import { isUpAlive, isUpStopping, readUpStatus } from '../client/state-dir/statu
 import { stepOf } from '../client/steps/step-request.js';
 import { COMMAND_PARTS, defined } from '../config/part.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import { refuseDescriptors } from './descriptor-paths.js';
 import { type EnvFlags, undecodedVariables } from './job-variables.js';
 import { type Order, openOrders } from './order-writer.js';
@@ -34,11 +34,11 @@ export interface CommandFlags extends JobFlags {
 
 /** Builds the order of a command. @throws CommandError usage if the command is certain to fail */
 export function commandOrder(argv: readonly string[], env: EnvFlags, flags: CommandFlags): Omit<Order, 'stdin'> {
-  return { command: commandOf(argv, env, flags, remark), environment: commandEnvironment(env) };
+  return { command: commandOf(argv, env, flags, printNotice), environment: commandEnvironment(env) };
 }
 
 /** Returns the environment for a command's job: this shell's variables, and those of `--env`. */
-export function commandEnvironment(env: EnvFlags, warn = remark): Order['environment'] {
+export function commandEnvironment(env: EnvFlags, warn = printNotice): Order['environment'] {
   for (const name of undecodedVariables()) warn(`warning: ${name} is not UTF-8, so the job gets it changed`);
   return { ...env, inherited: outsideJob(defined(process.env)) };
 }
@@ -106,7 +106,7 @@ export async function serveCommands(client: BrokerClient, flags: CommandFlags): 
     readUpStatus(stateDir)?.parts.some(({ name }) => name === COMMAND_PARTS.plain) === true;
   const up = readUpStatus(stateDir);
   if (up === null || !isUpAlive(up)) {
-    remark('warning: this broker runs without a host; the command waits for: reelhost up');
+    printNotice('warning: this broker runs without a host; the command waits for: reelhost up');
   } else if (!isPlanned() && !isUpStopping(up)) {
     await askUpWithLongTimeout(stateDir, up, { type: 'replan' });
     if (!isPlanned()) throw new CommandError(ExitCode.badConfig, 'this host has [commands] enabled = false');

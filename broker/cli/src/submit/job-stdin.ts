@@ -3,7 +3,7 @@ import { accessSync, constants, createReadStream, existsSync, fstatSync, statSyn
 import type { Step } from '../client/steps/step-request.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatBytes } from '../terminal/amounts.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import { unreadable } from './arguments.js';
 
 export const MAX_STDIN_BYTES = 4 * 2 ** 30;
@@ -45,7 +45,7 @@ export function warnOfDroppedInput({ name, parent }: Step): void {
   // A socket counts as input because ksh uses sockets for pipes. Outside a job it does not count, because the idle
   // input that sshd or Node gives a program is a socket too.
   if (input.isFIFO() || (input.isFile() && input.size > 0) || (input.isSocket() && parent !== undefined))
-    remark(`warning: step "${name}" does not get this standard input; pass it with --stdin -, or add </dev/null`);
+    printNotice(`warning: step "${name}" does not get this standard input; pass it with --stdin -, or add </dev/null`);
 }
 
 export function stdinTooLarge(): CommandError {
@@ -56,7 +56,7 @@ export function stdinTooLarge(): CommandError {
 async function* chunksOf(file: string): AsyncGenerator<Buffer> {
   // Standard input cannot be opened through `/dev/stdin` if it is a socket.
   const isOwn = file === '-' || file === '/dev/stdin';
-  if (isOwn && process.stdin.isTTY) remark("type the job's input, and end it with Ctrl-D");
+  if (isOwn && process.stdin.isTTY) printNotice("type the job's input, and end it with Ctrl-D");
   try {
     yield* isOwn ? process.stdin : createReadStream(file, { highWaterMark: CHUNK_BYTES });
   } catch (cause) {

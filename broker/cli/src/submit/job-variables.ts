@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import { isUpAlive, type UpPartStatus, type UpStatus } from '../client/state-dir/status-file.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { usage } from '../exit-codes.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import type { Order } from './order-writer.js';
 import type { TaskFacts } from './task-host.js';
 
@@ -75,14 +75,14 @@ export function warnOfOtherValues({ up, parts }: TaskFacts, brought: readonly st
     const who = part.name.replace(/^(executor \S+) \d+$/, '$1');
     return `warning: ${who} gets ${other.join(', ')} as it was when the host started, not as it is here; to use yours, ${fix}`;
   });
-  for (const warning of new Set(warnings)) remark(warning);
+  for (const warning of new Set(warnings)) printNotice(warning);
 }
 
 /** Warns about the `pass_env` values of scheduled jobs. A schedule outlives the host, and stores no such values. */
 export function warnOfScheduledValues(facts: TaskFacts): void {
   warnOfOtherValues(facts);
   const names = new Set(facts.up?.config === LOCAL_HOST ? facts.parts.flatMap(passedNames) : []);
-  if (names.size > 0) remark(`note: its jobs get ${[...names].join(', ')} from whichever shell starts the host`);
+  if (names.size > 0) printNotice(`note: its jobs get ${[...names].join(', ')} from whichever shell starts the host`);
 }
 
 /** The names of this process's variables that Node cannot pass on unchanged. */

@@ -2,7 +2,7 @@
 import { nearest } from '@reelhost/daemon/nearest';
 import { type RawJson, raw } from '@reelhost/sdk';
 import { usage } from '../exit-codes.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import { parseArguments, readArguments } from './arguments.js';
 import { LINE_PLACEHOLDER } from './command-list.js';
 import type { TaskFacts } from './task-host.js';
@@ -92,7 +92,7 @@ function jsonOf(key: string, text: string): string {
 function warnOfUnused(task: string, keys: readonly string[], { placeholders }: TaskFacts): void {
   for (const key of placeholders === undefined ? [] : keys.filter((each) => !placeholders.includes(each))) {
     const meant = nearest(key, placeholders ?? []);
-    remark(`warning: ${task} has no placeholder {${key}}${meant === undefined ? '' : `; did you mean ${meant}?`}`);
+    printNotice(`warning: ${task} has no placeholder {${key}}${meant === undefined ? '' : `; did you mean ${meant}?`}`);
   }
 }
 

@@ -24,7 +24,7 @@ import { reportUndelivered, type Step, startAfresh } from '../client/steps/step-
 import { fieldsOf, numberOf, textOf } from '../core/json-fields.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { gapText } from '../logs/job-output.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 
 const POLL_MS = 50;
 const USE_A_FILE = 'let it write large output to a file';
@@ -244,7 +244,7 @@ export class StepOutput {
 
   #note(text: string): void {
     this.endLine();
-    remark(`reelhost: ${text}`);
+    printNotice(`reelhost: ${text}`);
   }
 
   async #notWhole(stdout: Stdout | undefined): Promise<CommandError> {

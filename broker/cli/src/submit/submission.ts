@@ -5,7 +5,7 @@ import { inspect, requireCurrentRelease, requireStateDir } from '../client/conne
 import { stepOf } from '../client/steps/step-request.js';
 import { usage } from '../exit-codes.js';
 import { hasUndecodedArgument } from '../run/environment.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import { countJobs, parseArgumentLines, readInput } from './arguments.js';
 import { commandBatch } from './command-batch.js';
 import { type CommandFlags, commandOrder, refuseOutputs, serveCommands } from './command-job.js';
@@ -78,7 +78,7 @@ export async function readSubmission(
       throw usage('--jsonl fills the placeholders of a [[task]], and a command has none; for commands, use --batch');
     const order = { ...commandOrder(words, env, flags), stdin };
     const input = stdin === undefined && words.find((word) => /^\/dev\/(?:stdin|fd\/0)$/.test(word));
-    if (input) remark(`warning: ${input} is empty for the job; to copy yours, add: --stdin -`);
+    if (input) printNotice(`warning: ${input} is empty for the job; to copy yours, add: --stdin -`);
     else if (step && stdin === undefined) warnOfDroppedInput(step);
     return { task: await serveCommands(await openHost(), flags), inputs: [{ args: raw('{}') }], order };
   }
@@ -104,7 +104,8 @@ export async function readSubmission(
   for (const { args, line } of inputs) requireArguments(task, facts, args, line ? `line ${line}: ` : '');
   for (const { args } of inputs) refuseDescriptorsIn(args.text);
   refuseDescriptors(Object.values(env.templates));
-  if (facts.sentPaths !== undefined) for (const warning of ownLogWarnings(facts.sentPaths, inputs)) remark(warning);
+  if (facts.sentPaths !== undefined)
+    for (const warning of ownLogWarnings(facts.sentPaths, inputs)) printNotice(warning);
   const takesInput = facts.takesOrders && facts.hasStdin !== true && operands[0] !== '-';
   if (step && stdin === undefined && takesInput) warnOfDroppedInput(step);
   return {

@@ -20,7 +20,7 @@ import { StepSignals } from '../client/steps/step-signals.js';
 import { executorWarnings } from '../client/steps/step-warnings.js';
 import { fieldsOf, numberOf, textOf } from '../core/json-fields.js';
 import { ExitCode } from '../exit-codes.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import { endOf, printResult } from '../wait/job-end.js';
 import { namesOf } from './job-variables.js';
 import { type Input, type Order, withOrder } from './order-writer.js';
@@ -99,10 +99,11 @@ export async function awaitStep(
   const [outcome] = await ended;
   const end = endOf(handle.jobId, outcome);
   if (output === undefined) await deliverResult(client, step, handle.jobId, () => printResult(end, json));
-  for (const warning of executorWarnings(client, new Map([[handle.jobId, `step "${step.name}"`]]))) remark(warning);
+  for (const warning of executorWarnings(client, new Map([[handle.jobId, `step "${step.name}"`]])))
+    printNotice(warning);
   if (end.error === undefined) return ExitCode.done;
   output?.endLine();
-  remark(stepFailure(step, end.error));
+  printNotice(stepFailure(step, end.error));
   return (isRecorded && stoppedStepCode(end.error)) || (isCommand && exitCodeOf(end.error)) || ExitCode.unexpected;
 }
 

@@ -12,7 +12,7 @@ import { untilEnd } from '../client/progress/job-wait.js';
 import { stepOf } from '../client/steps/step-request.js';
 import type { PathOptions } from '../config/paths.js';
 import { ExitCode, usage } from '../exit-codes.js';
-import { print, printJson, remark } from '../terminal/terminal.js';
+import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { type FollowedJob, follow } from '../wait/follow.js';
 import { followSubmitted, requireOutput } from '../wait/follow-output.js';
 import { OutcomeSpool, releaseOutcome } from '../wait/outcome-spool.js';
@@ -51,7 +51,7 @@ export function submitTask(
   return withTaskHostOnDemand({ ...options, isBatch }, async (openHost, releaseHost) => {
     const submission = await readSubmission(words, isAfterSeparator, options, openHost);
     if (submission === undefined) {
-      remark('the input has no lines; no job was submitted');
+      printNotice('the input has no lines; no job was submitted');
       return ExitCode.done;
     }
     const { task, inputs, order, warning, demands, isSent } = submission;
@@ -67,7 +67,7 @@ export function submitTask(
     if (step !== undefined && inputs[0] !== undefined) {
       const enqueued = await enqueueStep(client, step, { ...request, args: inputs[0].args }, order);
       releaseHost();
-      if (warning !== undefined && enqueued.handle.job?.state !== 'completed') remark(`warning: ${warning}`);
+      if (warning !== undefined && enqueued.handle.job?.state !== 'completed') printNotice(`warning: ${warning}`);
       return awaitStep(client, step, enqueued, { task, json });
     }
     const { jobs, failure, interrupt } = await withOrder(client, order, async (submit) => {
@@ -97,14 +97,16 @@ export function submitTask(
     });
     releaseHost();
     if (jobs.length === 0) throw failure;
-    if (warning !== undefined) remark(`warning: ${warning}\nIts jobs wait for one; "reelhost cancel ID" ends them.`);
-    if (wholeOfQueue(options.queue ?? '') !== undefined) remark(PART_WARNING);
-    if (jobs.length < inputs.length) remark(describeRest(inputs, jobs));
+    if (warning !== undefined)
+      printNotice(`warning: ${warning}\nIts jobs wait for one; "reelhost cancel ID" ends them.`);
+    if (wholeOfQueue(options.queue ?? '') !== undefined) printNotice(PART_WARNING);
+    if (jobs.length < inputs.length) printNotice(describeRest(inputs, jobs));
     if (options.follow === true && jobs[0] !== undefined)
       return followSubmitted(client, jobs[0].handle, task, interrupt);
     if (wait && failure === undefined)
       return follow(client, jobs, { asRecords: json || isBatch, interrupt, cancels: true });
-    if (wait) remark('The submitted jobs go on, but this command does not wait for them; "reelhost wait ID" does.');
+    if (wait)
+      printNotice('The submitted jobs go on, but this command does not wait for them; "reelhost wait ID" does.');
     // Print the ids only after all jobs are sent, because a reader that leaves early, such as `head`, ends this
     // process.
     for (const { handle, line } of jobs) {
@@ -147,7 +149,7 @@ async function enqueueAll(
       else {
         failure ??= asCommandError(reply.reason);
         if (line !== undefined && reply.reason instanceof UnconfirmedJob)
-          remark(`line ${line}: job ${reply.reason.jobId} was sent and may exist`);
+          printNotice(`line ${line}: job ${reply.reason.jobId} was sent and may exist`);
       }
     }
   }

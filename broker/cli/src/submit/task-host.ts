@@ -15,7 +15,7 @@ import { LOCAL_HOST } from '../config/local-host-config.js';
 import { configPath, hostPaths } from '../config/paths.js';
 import { fieldsOf, listOf } from '../core/json-fields.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import { readDemands } from './job-demands.js';
 
 /** How long a new executor may take to register before its task is reported as unserved. */
@@ -58,7 +58,7 @@ export interface TaskFacts {
 
 /** Connects to the host that runs, or starts one. @throws CommandError */
 export async function openTaskHost(options: HostChoice): Promise<BrokerClient> {
-  const client = await openHost({ ...options, needsFfmpeg: false }, remark);
+  const client = await openHost({ ...options, needsFfmpeg: false }, printNotice);
   if (options.attached !== true) warnOfOtherConfig(requireStateDir(client), configPath(options.config));
   return client;
 }
@@ -72,7 +72,7 @@ function warnOfOtherConfig(stateDir: string, wanted: string): void {
   const real = (file: string): string => (existsSync(file) ? realpathSync(file) : file);
   if (!isExpected || real(up.source.file) === real(wanted)) return;
   const used = up.source.digest === null ? 'no configuration' : up.source.file;
-  remark(`warning: the running host uses ${used}, not ${wanted}; to switch, stop it first: reelhost stop --wait`);
+  printNotice(`warning: the running host uses ${used}, not ${wanted}; to switch, stop it first: reelhost stop --wait`);
 }
 
 /** Calls `use` with a connection to the host, and closes it afterwards. See {@link withTaskHostOnDemand}. */
@@ -99,7 +99,7 @@ export async function withTaskHostOnDemand<T>(
       return client;
     }
     client ??= await openTaskHost(options);
-    release ??= keepHost(client, { ...options, needsFfmpeg: false }, remark);
+    release ??= keepHost(client, { ...options, needsFfmpeg: false }, printNotice);
     return client;
   };
   try {

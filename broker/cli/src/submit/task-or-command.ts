@@ -9,7 +9,7 @@ import { codeOf, inspect } from '../client/connect/connection.js';
 import { readHistory } from '../client/jobs/history.js';
 import { readSchedules } from '../client/jobs/schedule-list.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import { isJsonObject } from './arguments.js';
 import { type CommandFlags, SHELL_TEXT, whyNoProgram } from './command-job.js';
 import { type EnvFlags, namesOf } from './job-variables.js';
@@ -61,7 +61,7 @@ export async function meansTask(
       throw new CommandError(ExitCode.usage, `${name} is a program, and also a task ${task}; ${advice}`);
     }
   }
-  remark(
+  printNotice(
     `note: this submits the task ${name}; for the program, write: -- env ${name}${json === undefined ? '' : ' …'}`,
   );
   return true;

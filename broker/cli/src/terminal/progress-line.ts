@@ -3,7 +3,7 @@
 import { outageIn } from '@reelhost/daemon/internal';
 import type { ReportedFacts } from '@reelhost/protocol/internal';
 import { FOR_GATEWAY, progressBar, progressText } from './progress-text.js';
-import { canRedraw, printable, remark, widthOf } from './terminal.js';
+import { canRedraw, printable, printNotice, widthOf } from './terminal.js';
 import { withoutFigures, withShortIds } from './wait-reasons.js';
 
 /** Without a terminal a line is written this often. */
@@ -46,7 +46,7 @@ export class ProgressLine {
       if (this.#isHidden || !isDue) return;
       this.#printedAt = Date.now();
       this.#printedPaused = isPaused;
-      return remark(`${this.name}${this.afterName}${facts}`);
+      return printNotice(`${this.name}${this.afterName}${facts}`);
     }
     const text = `${this.name}${this.afterName}${isPaused ? '' : `${progressBar(percent ?? null, BAR)}  `}${facts}`;
     this.#draw(text, PADDED_WIDTH);
@@ -55,7 +55,7 @@ export class ProgressLine {
   /** Shows a sentence in place of the bar. Without a terminal, one of the same `kind` as the last is left out. */
   note(sentence: string, kind: string): void {
     if (this.#redraws) this.#draw(`${this.name}${this.afterName}${sentence}`);
-    else if (kind !== this.#noted) remark(`${this.name}${this.afterName}${sentence}`);
+    else if (kind !== this.#noted) printNotice(`${this.name}${this.afterName}${sentence}`);
     this.#noted = kind;
   }
 

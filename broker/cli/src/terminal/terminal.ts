@@ -173,7 +173,7 @@ export function printJsonText(text: string): void {
 }
 
 /** Prints a notice to standard error, and keeps its line feeds. */
-export function remark(text: string): void {
+export function printNotice(text: string): void {
   process.stderr.write(
     `${text
       .split('\n')

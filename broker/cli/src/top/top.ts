@@ -5,7 +5,7 @@ import { ExitCode } from '../exit-codes.js';
 import { status } from '../status/status.js';
 import { formatMoment } from '../terminal/amounts.js';
 import { LiveScreen, screenSize } from '../terminal/live-screen.js';
-import { type ColorFlag, type Colors, canRedraw, colorsFor, remark } from '../terminal/terminal.js';
+import { type ColorFlag, type Colors, canRedraw, colorsFor, printNotice } from '../terminal/terminal.js';
 import { NO_INPUT, readKeys } from './keys.js';
 import { OutputTail } from './output-tail.js';
 import { type Command, type Input, openPanel, type Panel, selectedJob, step } from './panel.js';
@@ -74,7 +74,7 @@ class Driver {
     } finally {
       this.#quit();
     }
-    if (this.#commands.size > 0) remark('waiting for the last command to finish');
+    if (this.#commands.size > 0) printNotice('waiting for the last command to finish');
     await Promise.all(this.#commands.values());
   }
 
@@ -154,7 +154,7 @@ class Driver {
     const ended = before.then(async () => {
       const message = await runCommand(name, args, this.reader.places);
       if (this.#commands.get(subject) === ended) this.#commands.delete(subject);
-      if (this.#ended.signal.aborted) return remark(message.text);
+      if (this.#ended.signal.aborted) return printNotice(message.text);
       this.#apply([{ type: 'commandEnded', message }]);
       this.#sleep.abort();
     });

@@ -15,7 +15,7 @@ import { watchParentPipe } from '../config/parent-pipe.js';
 import { hostPaths, resumesWithoutConfig } from '../config/paths.js';
 import { shellScriptWarnings } from '../config/shell-scripts.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { print, remark } from '../terminal/terminal.js';
+import { print, printNotice } from '../terminal/terminal.js';
 import { upOutput } from './components/log.js';
 import { runHost } from './host/host-life.js';
 import { dropInheritance } from './os/inheritance.js';
@@ -39,7 +39,7 @@ export async function up(options: UpOptions & { config?: string; local?: boolean
   if (options.local === true) dropInheritance();
   const paths = hostPaths({ config: options.config });
   let isBare = options.local !== true && options.check !== true && resumesWithoutConfig(options);
-  if (isBare) remark(`${paths.config} does not exist, so this host runs only ffmpeg and queued commands`);
+  if (isBare) printNotice(`${paths.config} does not exist, so this host runs only ffmpeg and queued commands`);
   const read = async (): Promise<UpConfig> => {
     // Once the file has existed, a reload must not take its absence as a request to stop everything in it.
     isBare &&= resumesWithoutConfig(options);
@@ -64,7 +64,7 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     await requireStartable(config.file, plan.parts);
     const [notifier] = config.notify?.command ?? [];
     const problem = notifier === undefined ? null : programProblem(notifier, process.env['PATH']);
-    if (problem !== null) remark(`warning: [notify] command: ${problem}`);
+    if (problem !== null) printNotice(`warning: [notify] command: ${problem}`);
     printSetupWarnings(shellScriptWarnings(config.task));
     print(`${config.file} is valid; it starts: ${plan.parts.map(({ name }) => name).join(', ')}`);
     return ExitCode.done;

@@ -16,10 +16,10 @@ import { untilEnd } from '../client/progress/job-wait.js';
 import { describeStep } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import { defaultJob } from './default-job.js';
 import { type FollowOptions, follow } from './follow.js';
-import { endOf, remarkEnd } from './job-end.js';
+import { endOf, printEndNotice } from './job-end.js';
 import { OutputFollower, type OutputJob } from './output-follower.js';
 
 /** The options of `follow`. */
@@ -39,7 +39,7 @@ export async function followJob(word: string | undefined, options: FollowJobOpti
     const note = (await describeStep(client, found.job)) ?? found.note;
     return { ...(await lookUp(client, found.job, options.all === true)), note };
   });
-  if (note !== '') remark(note);
+  if (note !== '') printNotice(note);
   const output = new OutputFollower(stateDir, { ...job, lines: options.lines }, 'Ctrl-C stops following');
   let client: BrokerClient | undefined;
   try {
@@ -129,7 +129,7 @@ async function followLive(
 async function finish(id: string, output: OutputFollower, outcome: JobOutcome): Promise<number> {
   await output.finish(outcome);
   const end = endOf(id, outcome);
-  remarkEnd(end, false);
+  printEndNotice(end, false);
   if (end.state !== 'done') return ExitCode.unexpected;
   // A gap is an error unless both streams go to a terminal, because a script sees the exit code but not the note.
   if (!output.hasGap || (process.stdout.isTTY && process.stderr.isTTY)) return ExitCode.done;

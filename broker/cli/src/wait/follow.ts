@@ -12,9 +12,9 @@ import { readStepWarnings } from '../client/steps/step-warnings.js';
 import { ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
-import { canRedraw, remark } from '../terminal/terminal.js';
+import { canRedraw, printNotice } from '../terminal/terminal.js';
 import { EndPrinter } from './end-printer.js';
-import { endOf, type JobEnd, printEnd, remarkFailedLines, stateOf } from './job-end.js';
+import { endOf, type JobEnd, printEnd, printFailedLines, stateOf } from './job-end.js';
 
 export interface FollowedJob {
   /** If there are many jobs, pass handles from an `OutcomeSpool`, which limits the memory for their outcomes. */
@@ -97,13 +97,13 @@ export async function follow(
   isOver = true;
   await printer.finish();
   const endedIds = interrupt.aborted ? [] : ends.flatMap((end) => end?.id ?? []);
-  for (const warning of await readStepWarnings(client, endedIds)) remark(warning);
-  if (jobs.length > 1 && ended > 0) remark(`${name}: ${tallyText()}`);
-  if (jobs.length > 1) remarkFailedLines(ends);
+  for (const warning of await readStepWarnings(client, endedIds)) printNotice(warning);
+  if (jobs.length > 1 && ended > 0) printNotice(`${name}: ${tallyText()}`);
+  if (jobs.length > 1) printFailedLines(ends);
   const left = jobs.length - ended;
   const rest = only ? `the job continues: reelhost wait ${name}` : `${left} unfinished; see: reelhost jobs`;
   if (left > 0 && !interrupt.aborted && waitLimit !== undefined) throw waitLimit.timedOut(rest);
-  if (left > 0) remark(rest);
+  if (left > 0) printNotice(rest);
   if (tally.done === jobs.length) return ExitCode.done;
   return interrupt.aborted ? INTERRUPTED : ExitCode.unexpected;
 }

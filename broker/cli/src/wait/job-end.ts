@@ -4,7 +4,14 @@ import { type JobOutcome, type OutcomeError, RawJson } from '@reelhost/sdk';
 import { lastExecutorLines, shownError } from '../client/jobs/executor-death.js';
 import { shortId } from '../client/jobs/job-ids.js';
 import { fieldsOf, numberOf } from '../core/json-fields.js';
-import { oneLineJson, printable, printJson, printJsonText, printJsonWithResult, remark } from '../terminal/terminal.js';
+import {
+  oneLineJson,
+  printable,
+  printJson,
+  printJsonText,
+  printJsonWithResult,
+  printNotice,
+} from '../terminal/terminal.js';
 
 /** The result of a job that `--run-if` has left out. */
 const SKIPPED = '{"skipped":true}';
@@ -49,7 +56,7 @@ function exitCodeOf(result: unknown): number {
 /** Prints the bare result, or with `isRecord` a line that also has id, state and error. */
 export function printEnd(whole: JobEnd, isRecord: boolean): void {
   printResult(whole, isRecord);
-  remarkEnd(whole, isRecord);
+  printEndNotice(whole, isRecord);
 }
 
 /** The part of {@link printEnd} that goes to standard output. */
@@ -62,24 +69,24 @@ export function printResult(whole: JobEnd, isRecord: boolean): void {
 }
 
 /** Lists the lines of a task's `--batch` whose jobs have failed, because their errors may have scrolled away. */
-export function remarkFailedLines(ends: readonly (JobEnd | undefined)[]): void {
+export function printFailedLines(ends: readonly (JobEnd | undefined)[]): void {
   const lines = ends.flatMap((end) => (end?.state === 'failed' ? (end.lineText ?? []) : []));
   if (lines.length === 0) return;
   const shown = lines.slice(0, MAX_LINES_LISTED).map((line) => printable(line, MAX_LINE_SHOWN));
   const rest = lines.length > shown.length ? ` and ${lines.length - shown.length} more` : '';
-  remark(`failed: ${shown.join(', ')}${rest}`);
+  printNotice(`failed: ${shown.join(', ')}${rest}`);
 }
 
 /** Says on standard error why a job did not succeed, or did not run. */
-export function remarkEnd(end: JobEnd, isRecord: boolean): void {
+export function printEndNotice(end: JobEnd, isRecord: boolean): void {
   const text = end.lineText === undefined ? '' : `: ${printable(end.lineText, MAX_LINE_SHOWN)}`;
   const name = `${shortId(end)}${end.line === undefined ? '' : ` (line ${end.line}${text})`}`;
-  if (end.state === 'cancelled') remark(`${name} is cancelled`);
-  else if (end.result?.text === SKIPPED) remark(`${name} is skipped`);
+  if (end.state === 'cancelled') printNotice(`${name} is cancelled`);
+  else if (end.result?.text === SKIPPED) printNotice(`${name} is skipped`);
   else if (end.error !== undefined) {
     const more = isRecord ? '' : `\nMore: reelhost jobs ${shortId(end)}`;
     const what = end.what === undefined ? '' : `${printable(end.what, MAX_NAME_SHOWN)}: `;
-    remark(`${what}${name} failed: ${end.error.type}: ${end.error.message}${quotedDeath(end.error)}${more}`);
+    printNotice(`${what}${name} failed: ${end.error.type}: ${end.error.message}${quotedDeath(end.error)}${more}`);
   }
 }
 

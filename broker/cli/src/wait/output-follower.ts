@@ -23,7 +23,7 @@ import { readJobLog } from '../logs/job-log.js';
 import { gapText } from '../logs/job-output.js';
 import { LogFollower } from '../run/log-follower.js';
 import { ProgressLine } from '../terminal/progress-line.js';
-import { canRedraw, remark } from '../terminal/terminal.js';
+import { canRedraw, printNotice } from '../terminal/terminal.js';
 
 const POLL_MS = 50;
 const LINE_FEED = 10;
@@ -209,7 +209,7 @@ export class OutputFollower {
   #note(text: string): void {
     this.line.clear();
     this.#endLine();
-    remark(`reelhost: ${text}`);
+    printNotice(`reelhost: ${text}`);
   }
 
   #endLine(): void {

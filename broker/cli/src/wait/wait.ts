@@ -22,7 +22,7 @@ import { untilEnd } from '../client/progress/job-wait.js';
 import { readStepWarnings } from '../client/steps/step-warnings.js';
 import { ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import { EndPrinter } from './end-printer.js';
 import { failedJobName } from './failed-job-name.js';
 import { type Failures, watchFailures } from './failure-watch.js';
@@ -89,8 +89,8 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
     });
   let awaited = await search(skipsEnded ? unfinished : filter);
   printForeignCount(awaited.foreign);
-  if (awaited.ids.length === 0) remark('no job to wait for');
-  if (skipsEnded) await remarkOnFailures({ ...filter, since: startedAt - JUST_FAILED_MS }, awaited.ids, options);
+  if (awaited.ids.length === 0) printNotice('no job to wait for');
+  if (skipsEnded) await printFailuresNotice({ ...filter, since: startedAt - JUST_FAILED_MS }, awaited.ids, options);
   const interrupt = interruptSignal();
   const watch =
     isOpen && awaited.ends === undefined
@@ -121,7 +121,7 @@ function reportRemoved({ ends, hasUnread }: Failures, seen: ReadonlySet<string>,
   if (removed.length > 0) return ExitCode.unexpected;
   // After another failure, the unread job may be one that is already reported.
   if (!hasUnread || code !== ExitCode.done) return code;
-  remark('a job failed or was cancelled during this wait, and has been removed');
+  printNotice('a job failed or was cancelled during this wait, and has been removed');
   return ExitCode.unexpected;
 }
 
@@ -129,13 +129,14 @@ function reportRemoved({ ends, hasUnread }: Failures, seen: ReadonlySet<string>,
  * Warns of jobs that failed just before the wait. A job that fails at once has already ended when a script's next line
  * waits for it, so the wait misses it.
  */
-async function remarkOnFailures(filter: JobFilter, awaited: readonly string[], options: WaitOptions): Promise<void> {
+async function printFailuresNotice(filter: JobFilter, awaited: readonly string[], options: WaitOptions): Promise<void> {
   const failed = await withBroker(options, (client, { runs }) =>
     selectJobs(client, { ...filter, states: ['failed'] }, runs),
   );
   const counted = new Set(awaited);
   const missed = failed.jobs.filter(({ id }) => !counted.has(id)).length;
-  if (missed > 0) remark(`warning: ${count(missed, 'job')} failed just before this wait; --since 1m would count that`);
+  if (missed > 0)
+    printNotice(`warning: ${count(missed, 'job')} failed just before this wait; --since 1m would count that`);
 }
 
 async function awaitedOf(client: BrokerClient, jobs: readonly JobEntry[]): Promise<Awaited> {
@@ -161,7 +162,7 @@ async function untilEnded(awaited: Awaited, options: WaitOptions, followOptions:
     });
     for (const [at, outcome] of ends.entries()) printer.add(at, outcome);
     await printer.finish();
-    for (const warning of warnings) remark(warning);
+    for (const warning of warnings) printNotice(warning);
     return code;
   }
   const client = await interruptibly(awaitHost(options, 'wait'), followOptions.interrupt);

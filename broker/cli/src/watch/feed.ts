@@ -17,7 +17,7 @@ import { parseArguments } from '../submit/arguments.js';
 import { requireDemands } from '../submit/job-demands.js';
 import { warnOfOtherValues } from '../submit/job-variables.js';
 import { lookUpTask, openTaskHost, requireArguments } from '../submit/task-host.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import type { WatchedFile } from './folder.js';
 
 /** The flags of `watch` that say what to do with a file. */
@@ -87,7 +87,7 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
     key: flags.preset ?? template,
     overwrites: false,
     mayEdit: async () => false,
-    open: (signal) => openHost({ ...flags, signal, isWatch: true }, remark),
+    open: (signal) => openHost({ ...flags, signal, isWatch: true }, printNotice),
     async submit(client, { id, file: { path, mark, name }, out, outName, results, needsBackup, inherited }) {
       const argv = fillIn(template, path, join(out, dirname(outName), fitStem(basename(outName), ending)));
       const found = { path, mark, results, needsBackup, inherited, outFolder: out };
@@ -135,7 +135,7 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
         const facts = await lookUpTask(client, task);
         const { warning, isUnknown } = facts;
         if (isUnknown && flags.attached !== true) throw usage(warning ?? '');
-        if (warning !== undefined) remark(`warning: ${warning}`);
+        if (warning !== undefined) printNotice(`warning: ${warning}`);
         requireArguments(task, facts, args, '--args: ');
         await requireDemands(client, { task, uses: flags.uses }, facts.demands);
         warnOfOtherValues(facts);

@@ -3,7 +3,7 @@
  * does not know, because `{out}.*` also matches the film beside a subtitle, so a first run could copy a whole library.
  */
 import { shellWord } from '@reelhost/protocol/internal';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import { isEmptyFolder } from './out-mount.js';
 import type { Setup } from './setup.js';
 
@@ -14,7 +14,7 @@ export function printFirstRunHint({ folder, out, options }: Setup): void {
     options.attached === true
       ? `stop the host and run: reelhost watch ${shellWord(folder)} --mark-done`
       : 'stop this watch and run it once with --mark-done';
-  remark(
+  printNotice(
     `note: this watch has no records, so every file gets a job, but ${out} is not empty; if it has their results already, ${remedy}`,
   );
 }

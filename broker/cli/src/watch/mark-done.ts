@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { fileErrorMessage } from '@reelhost/daemon/internal';
 import { isFolder } from '../config/paths.js';
 import { CommandError, ExitCode, usage } from '../exit-codes.js';
-import { remark } from '../terminal/terminal.js';
+import { printNotice } from '../terminal/terminal.js';
 import { configuredWatches, unknownTaskWarning } from './configured-watches.js';
 import { feedOf } from './feed.js';
 import { NEEDS_SUBFOLDERS, type Skipped, type WatchedFile } from './folder.js';
@@ -116,7 +116,7 @@ function claimOutNames({ setup, records: { outNames }, results }: Plan, all: rea
 function mark(plan: Plan, dryRun: boolean, taskWarning: string | undefined): void {
   const { setup, records, files, skipped, unreadable, folders } = plan;
   const { folder, out, feed, reporter } = setup;
-  const remarks = [
+  const notices = [
     ...(knowsResults(setup) ? files.flatMap(({ name, path }) => missingResultWarning(name, path, plan) ?? []) : []),
     ...skipped.map(({ name }) => `note: ${name} is not marked, because its last job has failed or is unfinished`),
     ...unreadable.map(
@@ -132,7 +132,7 @@ function mark(plan: Plan, dryRun: boolean, taskWarning: string | undefined): voi
     throw new CommandError(ExitCode.unhealthy, `${problem}; check that disk, and mark again`, { cause });
   }
   for (const { name } of dryRun ? files : []) reporter.report({ event: 'markable', file: name });
-  for (const line of remarks) remark(line);
+  for (const line of notices) printNotice(line);
   const counts = { marked: files.length, skipped: skipped.length };
   reporter.report({ event: 'marked', folder, out, command: feed.title, ...counts, dryRun });
 }

@@ -8,7 +8,7 @@ import { type PathOptions, type RunningHost, runningHost } from '../../config/pa
 import { withoutBroker } from '../../core/host-reach.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { formatDuration } from '../../terminal/amounts.js';
-import { canRedraw, remark } from '../../terminal/terminal.js';
+import { canRedraw, printNotice } from '../../terminal/terminal.js';
 import { enclosingJob } from '../caller/enclosing-job.js';
 import { isUpAlive, readUpStatus } from '../state-dir/status-file.js';
 
@@ -82,12 +82,12 @@ let hasNoted = false;
 let hasNotedError = false;
 
 /** Says why this command waits for its broker, unless it has said so before. */
-export function noteBrokerWait(why: string, note: (text: string) => void = remark): void {
+export function noteBrokerWait(why: string, note: (text: string) => void = printNotice): void {
   if (!hasNoted) printWait(why, note);
 }
 
 /** Prints the error with which the broker has exited, once. It may follow a note that could not name a cause yet. */
-export function noteBrokerError(stateDir: string, note: (text: string) => void = remark): void {
+export function noteBrokerError(stateDir: string, note: (text: string) => void = printNotice): void {
   // Print nothing inside a job, because a job's output may go to a gateway.
   if (hasNotedError || enclosingJob() !== undefined) return;
   const up = readUpStatus(stateDir);

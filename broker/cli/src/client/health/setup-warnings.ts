@@ -1,7 +1,7 @@
 /**
  * Shows warnings about a host's set-up to its owner. A command inside a job shows none, because a job's output is data.
  */
-import { remark } from '../../terminal/terminal.js';
+import { printNotice } from '../../terminal/terminal.js';
 import { enclosingJob } from '../caller/enclosing-job.js';
 import type { Trouble } from './trouble.js';
 
@@ -12,5 +12,6 @@ export function unlessInJob<Warning>(warnings: readonly Warning[]): readonly War
 
 /** Prints each warning with its remedy on standard error, except inside a job. */
 export function printSetupWarnings(warnings: readonly Pick<Trouble, 'message' | 'fix'>[]): void {
-  for (const { message, fix } of unlessInJob(warnings)) remark(`warning: ${message}${fix === null ? '' : `; ${fix}`}`);
+  for (const { message, fix } of unlessInJob(warnings))
+    printNotice(`warning: ${message}${fix === null ? '' : `; ${fix}`}`);
 }

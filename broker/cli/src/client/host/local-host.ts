@@ -17,7 +17,7 @@ import { LOCAL_HOST } from '../../config/local-host-config.js';
 import { type HostPaths, type PathOptions, type RunningHost, runningHost } from '../../config/paths.js';
 import { type FfmpegAbsence, type OwnHost, withoutBroker, withoutFfmpeg } from '../../core/host-reach.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
-import { remark } from '../../terminal/terminal.js';
+import { printNotice } from '../../terminal/terminal.js';
 import { enclosingJob } from '../caller/enclosing-job.js';
 import { inheritanceWarning } from '../caller/inherited-limits.js';
 import { outsideJob } from '../caller/outside-job.js';
@@ -134,7 +134,7 @@ async function warnOfEarlyEnd({ started, host, options, note }: Attempt): Promis
   if (started === undefined || readUpStatus(host.stateDir)?.pid !== started.pid) return;
   const warning = await started.warning;
   // Without `--wait`, bypass `note`, which a quiet `run` discards. Nothing else would show that its job may never run.
-  if (warning !== undefined) (options.wait === true ? note : remark)(`warning: ${warning}`);
+  if (warning !== undefined) (options.wait === true ? note : printNotice)(`warning: ${warning}`);
 }
 
 /** The job that waits for what this command submits. */

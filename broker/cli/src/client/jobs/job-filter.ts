@@ -2,7 +2,7 @@
 import type { JobView } from '@reelhost/protocol/internal';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { count } from '../../terminal/amounts.js';
-import { remark } from '../../terminal/terminal.js';
+import { printNotice } from '../../terminal/terminal.js';
 import { type Broker, inspectPages } from '../connect/connection.js';
 import {
   closedSessions,
@@ -129,7 +129,7 @@ export function isLocal(job: JobEntry): boolean {
 }
 
 export function printForeignCount(foreign: number): void {
-  if (foreign > 0) remark(`left out: ${count(foreign, 'job')} of a gateway, of Bencher or in a session`);
+  if (foreign > 0) printNotice(`left out: ${count(foreign, 'job')} of a gateway, of Bencher or in a session`);
 }
 
 /** Finds at least the newest `limit` matches in each state. Steps and the parts of a chunked encode never match. */

@@ -4,7 +4,7 @@ import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
 import { nearest } from '@reelhost/daemon/nearest';
 import { jobTypeOfTask } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../../exit-codes.js';
-import { remark } from '../../terminal/terminal.js';
+import { printNotice } from '../../terminal/terminal.js';
 import { type Broker, inspect } from '../connect/connection.js';
 import { readHistory } from './history.js';
 
@@ -42,7 +42,7 @@ export async function taskKeys(
     const advice = meant === undefined ? 'see: reelhost status' : `did you mean ${meant}?`;
     const problem = `no job has the task "${name}", and no executor serves it; ${advice}`;
     if (!onlyWarns) throw new CommandError(ExitCode.usage, problem);
-    remark(`warning: ${problem}`);
+    printNotice(`warning: ${problem}`);
     return [name];
   };
   return (await Promise.all(names.map(keysOf))).flat();

@@ -4,7 +4,7 @@ import { type GatewayOutage, lastAnswerOf } from '@reelhost/daemon/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import type { ProgressLine } from '../../terminal/progress-line.js';
 import { FOR_GATEWAY } from '../../terminal/progress-text.js';
-import { remark } from '../../terminal/terminal.js';
+import { printNotice } from '../../terminal/terminal.js';
 import { requireStateDir } from '../connect/connection.js';
 import { outagesOf, outageText, readOutages } from '../health/gateway-outages.js';
 import { executorCrashes } from '../health/part-troubles.js';
@@ -32,12 +32,12 @@ export function showWaits(
     const crashes = executorCrashes(requireStateDir(client), task);
     for (const crash of crashes.filter((each) => !printedCrashes.includes(each))) {
       line.clear();
-      remark(crash);
+      printNotice(crash);
     }
     if (crashes.length > 0) printedCrashes = crashes;
   };
   const knownOutages = new Map<string, GatewayOutage>();
-  const printAboveLine = (text: string): void => void line.around(async () => remark(text));
+  const printAboveLine = (text: string): void => void line.around(async () => printNotice(text));
   const printOutages = (outages: readonly GatewayOutage[]): void => {
     for (const outage of outages) {
       if (!knownOutages.has(outage.gateway)) printAboveLine(outageText(outage));

@@ -9,7 +9,7 @@ import { type BrokerClient, BrokerError, type EnqueueRequest, type OutcomeError 
 import type { PathOptions } from '../../config/paths.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { printOrReport } from '../../terminal/standard-output.js';
-import { remark } from '../../terminal/terminal.js';
+import { printNotice } from '../../terminal/terminal.js';
 import { enclosingJob, withJobHost } from '../caller/enclosing-job.js';
 import { awaitHost } from '../connect/await-host.js';
 import { inspect } from '../connect/connection.js';
@@ -47,7 +47,7 @@ export async function warnIfStale(client: BrokerClient, jobId: string): Promise<
   // `jobs ID` warns too, so a broker that has just gone must not fail the step.
   const answer = await inspect(client, 'job', { id: jobId }).catch(() => undefined);
   const warning = answer && staleWarning(answer.data);
-  if (warning !== undefined) remark(`reelhost: ${warning}`);
+  if (warning !== undefined) printNotice(`reelhost: ${warning}`);
 }
 
 /**

@@ -7,7 +7,7 @@ import type { PartPlan } from '../../config/part.js';
 import { fieldsOf, textOf } from '../../core/json-fields.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { runShort } from '../../short-program.js';
-import { remark } from '../../terminal/terminal.js';
+import { printNotice } from '../../terminal/terminal.js';
 
 const ANSWER_WITHIN_MS = 20_000;
 /** The number of parallel checks is limited, because each is a Node process. */
@@ -23,7 +23,7 @@ export const UNANSWERED = 'check_timeout';
  */
 export async function checkParts(
   plans: readonly PartPlan[],
-  warn: (text: string, part: string) => void = (text) => remark(`warning: ${text}`),
+  warn: (text: string, part: string) => void = (text) => printNotice(`warning: ${text}`),
   beginWithinMs = Number.POSITIVE_INFINITY,
 ): Promise<string[]> {
   const until = performance.now() + beginWithinMs;
