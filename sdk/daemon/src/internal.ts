@@ -1,4 +1,4 @@
-/** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
+/** Exports what only reelhost's own packages share. The compatibility promise excludes this entry. */
 
 export {
   awakeClock,
@@ -43,7 +43,7 @@ export { isPlaylist } from './fs/playlist-file.js';
 export { flushFileSystems, flushTree, type IsChanged, watchChanges } from './fs/program-output.js';
 export { haveSameBytes } from './fs/same-bytes.js';
 export { checkSettingsSize, readFailureOf, readOwnedSettings, readSettingsFile } from './fs/settings-file.js';
-export { claimPrivateFolder, hasRoom, lastingSocketFolder, scratchFolder } from './fs/temporary-folder.js';
+export { claimPrivateFolder, hasSpace, lastingSocketFolder, scratchFolder } from './fs/temporary-folder.js';
 export { walkOwnTree } from './fs/tree-walk.js';
 export { temporaryName } from './fs/whole-file.js';
 export {

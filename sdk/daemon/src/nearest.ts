@@ -2,10 +2,10 @@
 
 /** The candidate with the fewest wrong, missing or extra letters; undefined when over a third of the word is wrong. */
 export function nearest(word: string, candidates: readonly string[]): string | undefined {
-  const most = Math.ceil(word.length / 3);
+  const maxDistance = Math.ceil(word.length / 3);
   const [best] = candidates
     .map((candidate) => ({ candidate, distance: distanceOf(word, candidate) }))
-    .filter(({ distance }) => distance <= most)
+    .filter(({ distance }) => distance <= maxDistance)
     .sort((a, b) => a.distance - b.distance);
   return best?.candidate;
 }

@@ -1,4 +1,4 @@
-/** The text exposition format of Prometheus. */
+/** Formats metrics in the text exposition format of Prometheus. */
 
 export type Sample = readonly [labels: Readonly<Record<string, string>>, value: number];
 

@@ -1,9 +1,9 @@
 /**
- * Gives work to the computers behind a gateway. Each piece of work is a function that gets a session and runs from top
- * to bottom, whatever happens to the computers.
+ * Gives work to the runners behind a gateway. Each piece of work is a function that receives a session and runs once
+ * from start to end, even if its runner changes.
  *
- * An execution has one open session at a time, as the protocol asks. A second one of the same execution waits here until
- * the first has ended. Different executions never wait for each other.
+ * An execution has one open session at a time, as the protocol requires. A second session of the same execution waits
+ * here until the first has ended. Different executions never wait for each other.
  */
 import { randomUUID } from 'node:crypto';
 import { encode } from './encode/encode.js';
@@ -11,8 +11,8 @@ import type { Fleet } from './encode/job-group.js';
 import type { EncodeOptions, EncodeRequest, EncodeResult } from './encode/request.js';
 import { GatewayAway, Refused } from './errors.js';
 import { type FileStore, gatewayFiles } from './files/file-store.js';
-import { patientStore } from './files/patient-store.js';
 import { OP_LOGS, Places } from './files/places.js';
+import { retryingStore } from './files/retrying-store.js';
 import { CONTACT, type Contact, GatewayApi } from './gateway/gateway-api.js';
 import { type JobOrder, oneLine } from './gateway/job.js';
 import { ABANDON_AFTER_SEC, Keepalive } from './gateway/keepalive.js';
@@ -29,29 +29,32 @@ import type { WorkOptions } from './work-options.js';
 import { Journal } from './workspace/journal.js';
 import { WorkspaceSession } from './workspace/workspace-session.js';
 
-/** A gateway and who asks it. */
+/** The gateway to use, and the identity of its client. */
 export interface EngineOptions {
   /** The gateway's address, for example `https://gateway.example.com`. */
   readonly gateway: string;
-  /** Its internal token. A missing one is an error at once, so a variable of the environment may be given as it is. */
+  /**
+   * The gateway's internal token. An environment variable may be passed unchecked, because a missing token throws at
+   * once.
+   */
   readonly token: string | undefined;
-  /** The organisation whose own computers do the work. Default: those that joined without a name, and the pool. */
+  /** The organisation whose own runners do the work. Default: the runners that joined without one, and the pool. */
   readonly orgId?: string;
-  /** Where files wait on their way. Default: the gateway's own store. */
+  /** The store through which files travel to and from runners. Default: the gateway's own store. */
   readonly files?: FileStore;
 }
 
-/** The organisation of computers that joined without naming one. */
+/** The organisation of runners that joined without naming one. */
 const DEFAULT_ORG = 'default';
 const MAX_TIMEOUT_SEC = 14_400;
 const DEFAULT_IDLE_TIMEOUT_SEC = 1_800;
 const WARN_AGAIN_MS = 600_000;
 
-/** One gateway, for any amount of work at the same time. */
+/** A client of one gateway, which can run any amount of work concurrently. */
 export class Engine {
   readonly #api: GatewayApi;
   readonly #orgId: string | undefined;
-  /** Where the files of the work are: for links to them, lists, and what is no longer needed. */
+  /** The store that holds the work's files. Use it to sign links to files, and to list or remove them. */
   readonly files: FileStore;
   readonly #ownFiles: FileStore | undefined;
   readonly #keepalive: Keepalive;
@@ -84,7 +87,7 @@ export class Engine {
     options: WorkOptions & { readonly jobType?: JobOrder['jobType'] },
     caller: 'program' | 'encode',
   ): Promise<T> {
-    // An encode resumes from its work folder. No execution of its jobs is used twice.
+    // An encode needs no log of ops, because it resumes from its work folder and never reuses an execution id.
     const isResumable = caller === 'program' && options.executionId !== undefined;
     const { jobType = 'video.compile' } = options;
     const task = (options as { readonly [TASK_JOB]?: TaskJob })[TASK_JOB];
@@ -163,7 +166,10 @@ export class Engine {
     });
   }
 
-  /** A workspace that never got a session leaves what an earlier run has stored to the next one. */
+  /**
+   * Removes the work's files from the store. A workspace that never got a session keeps an earlier run's files for the
+   * next run.
+   */
   async #clean(log: OpLog, places: Places, journal?: Journal): Promise<void> {
     const keepsEarlier = journal !== undefined && !log.hasOpened;
     // A log that stays behind expires with the store's other files.
@@ -172,13 +178,18 @@ export class Engine {
     await (keepsEarlier ? places.cleanOwn(this.#filesForCleanup) : places.clean(this.#filesForCleanup, log.isRestart));
   }
 
-  /** The store for running work, which waits for the gateway as long as an op does. Cleaning up does not. */
+  /**
+   * Returns the store for running work. Unlike the store for cleanup, it waits for the gateway as long as an op does.
+   */
   #filesFor({ timeoutSec = MAX_TIMEOUT_SEC, signal }: WorkOptions): FileStore {
-    if (this.#ownFiles !== undefined) return patientStore(this.#ownFiles, signal);
+    if (this.#ownFiles !== undefined) return retryingStore(this.#ownFiles, signal);
     return gatewayFiles(this.#api, this.#orgId, (timeoutSec + 60) * 1_000, signal);
   }
 
-  /** A gateway that is known to be down gets one try, so that a cancel or an error is not delayed. */
+  /**
+   * The store for cleanup. A gateway that is known to be down gets one try, so that a cancel or an error is not
+   * delayed.
+   */
   get #filesForCleanup(): FileStore {
     return this.#api.outage === undefined ? this.files : (this.#ownFiles ?? gatewayFiles(this.#api, this.#orgId, 0));
   }
@@ -245,8 +256,8 @@ export class Engine {
 }
 
 /**
- * Between two ops, an encode or a sent task only transfers files, which may take hours. Its runner is freed by
- * `abandonAfterSec` if this process dies. Where that would take longer than the gateway's idle limit, the limit stays.
+ * Lifts the gateway's idle limit, because between two ops an encode or a sent task transfers files, which may take
+ * hours. If this process dies, `abandonAfterSec` frees the runner. The idle limit stays if it would do that sooner.
  */
 function withoutIdleLimit(order: JobOrder): JobOrder {
   const { abandonAfterSec = Number.POSITIVE_INFINITY, timeoutSec } = order;
@@ -265,7 +276,7 @@ async function finished<S extends Session, T>(session: S, work: (session: S) => 
     await session.close();
     return result;
   } catch (error) {
-    // A gateway that was away for so long gets one more try. Then the job ends as abandoned or idle.
+    // A gateway that has timed out already gets only one more try. If that fails, the job ends as abandoned or idle.
     await session.fail(error, error instanceof GatewayAway ? 0 : CANCEL_WITHIN_MS);
     throw error;
   }

@@ -1,6 +1,6 @@
 /**
- * Everything that can go wrong, as a closed set. Each error has a `code`, and its message says what to do. Only these
- * errors leave this package, besides those of your own files.
+ * Defines the closed set of the engine client's errors. Each error has a `code`, and its message says what to do. Only
+ * these errors leave this package, besides those of your own files.
  */
 import { failureReason, type MediaError, type MediaErrorCode } from '@reelhost/media';
 
@@ -12,12 +12,12 @@ export abstract class EngineError extends Error {
   }
 }
 
-/** The gateway did not answer for too long, or its database is away. */
+/** The gateway did not answer for too long, or its database is unavailable. */
 export class GatewayAway extends EngineError {
   readonly code = 'gateway_away';
 }
 
-/** This gateway takes no work from engines. Do the work where you are. */
+/** This gateway takes no work from engine clients. Do the work locally. */
 export class NotDeployed extends EngineError {
   readonly code = 'not_deployed';
 }
@@ -34,12 +34,12 @@ export class Refused extends EngineError {
   }
 }
 
-/** No computer took the work in time. */
+/** No runner took the work in time. */
 export class NoRunner extends EngineError {
   readonly code = 'no_runner';
 }
 
-/** The work lost its computer several times. It may be the work that ends them. */
+/** The work lost its runner several times. The work itself may be what makes the runners fail. */
 export class SessionLost extends EngineError {
   readonly code = 'session_lost';
 }
@@ -65,7 +65,7 @@ export class OpFailed extends EngineError {
   }
 }
 
-/** ffmpeg, ffprobe or a command ended with another exit code than 0. `output` is the end of what it said. */
+/** ffmpeg, ffprobe or a command ended with a non-zero exit code. `output` is the end of its log. */
 export class ProgramFailed extends EngineError {
   readonly code = 'program_failed';
   /** The line of `output` that names the cause. */
@@ -94,8 +94,8 @@ export class MediaRejected extends EngineError {
 }
 
 /**
- * The work began again on another computer, and a step had another result than before. Your program may have decided
- * something from the first one, so it must begin again itself.
+ * The work began again on another runner, and a step had a different result. Your program may have based a decision on
+ * the first result, so it must start over too.
  */
 export class ResultsDiffer extends EngineError {
   readonly code = 'results_differ';

@@ -1,4 +1,4 @@
-/** Video work for the computers behind a gateway. Begin with {@link Engine}. */
+/** Exports the engine client, which runs video work on the runners behind a gateway. Begin with {@link Engine}. */
 
 export { type LocalTools, localTools } from './encode/local-tools.js';
 export type { EncodeOptions, EncodeProgress, EncodeRequest, EncodeResult } from './encode/request.js';

@@ -1,4 +1,4 @@
-/** Shared between the packages of reelhost. It may change in any release. */
+/** Exports what only the packages of reelhost share. It may change in any release. */
 import { clearGroup } from './encode/job-group.js';
 import { gatewayFiles } from './files/file-store.js';
 import { GatewayApi } from './gateway/gateway-api.js';

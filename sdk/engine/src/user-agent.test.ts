@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import { expect, it, onTestFinished } from 'vitest';
 import { send } from './net/trust.js';
 
-it('names reelhost to gateways and stores', async () => {
+it('sends reelhost as the user agent to gateways and stores', async () => {
   const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
   const server = createServer((_request, response) => response.end()).listen(0, '127.0.0.1');
   onTestFinished(() => void server.close().closeAllConnections());

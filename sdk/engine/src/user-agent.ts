@@ -1,9 +1,9 @@
-/** The engine client cannot import `USER_AGENT` of `@reelhost/daemon`, and sends the same header. */
+/** The `User-Agent` header. It equals `USER_AGENT` of `@reelhost/daemon`, which the engine client cannot import. */
 import { readFileSync } from 'node:fs';
 
 export const USER_AGENT: string = `reelhost/${ownVersion() ?? 'unknown'}`;
 
-/** Undefined if a user has bundled this library, so that its manifest is gone. */
+/** Reads this package's version. Returns undefined if a user has bundled this library, so that its manifest is gone. */
 function ownVersion(): string | undefined {
   try {
     // Our bundles are one folder below their manifest, so this file must be too.

@@ -1,15 +1,15 @@
-/** The options of one piece of work. */
+/** Defines the options of one piece of work. */
 
 import type { Target } from './gateway/job.js';
 import type { SessionEvent } from './session/context.js';
 
-/** All have defaults. */
+/** Every option has a default. */
 export interface WorkOptions {
   /** The name in the gateway's lists, cut to 256 characters. Default: that of the first staged file. */
   readonly name?: string;
   /**
-   * Names this piece of work. Keep it, and an engine that died goes on where it was. By default it is new each time, and
-   * nobody can go on.
+   * Names this piece of work. A program that is restarted with the same id can resume it. The default is a new id each
+   * time, so the work cannot be resumed.
    */
   readonly executionId?: string;
   /**
@@ -22,11 +22,11 @@ export interface WorkOptions {
   readonly stepId?: string;
   /** The folder of the store for the files of this work. Default: the execution. */
   readonly projectId?: string;
-  /** Only an organisation's own computers, or only the gateway's pool. Default: see `orgId`. */
+  /** Restricts the work to an organisation's own runners, or to the gateway's pool. Default: see `orgId`. */
   readonly target?: Target;
-  /** Stops the work at once, on the other computer too. */
+  /** Stops the work at once, on the runner too. */
   readonly signal?: AbortSignal;
-  /** Hears what happens, with progress about once a second. */
+  /** Receives the work's events, with progress about once a second. */
   readonly onEvent?: (event: SessionEvent) => void;
   /** An integer. Work with a higher priority leaves the gateway's queue first. Default 0. */
   readonly priority?: number | undefined;
@@ -34,7 +34,10 @@ export interface WorkOptions {
   readonly startWithinSec?: number;
   /** Without `startWithinSec`: how long to wait while no matching runner takes work. Default one hour. */
   readonly stalledAfterSec?: number;
-  /** The gateway ends the job this long after it last heard from this process. Default 45; with an `executionId`, only if other work waits. */
+  /**
+   * The gateway ends the job this long after its last request from this process. Default 45. With an `executionId`, the
+   * default applies only if other work waits.
+   */
   readonly abandonAfterSec?: number;
   /** How long the session may live. Default and maximum: four hours. */
   readonly timeoutSec?: number;
@@ -45,6 +48,6 @@ export interface WorkOptions {
    * (`'5.1'`, `'>=6'`), `os`, `arch`, `fontsetVersion`, `runtimeImageDigest`. Any other name causes a warning.
    */
   readonly requires?: Readonly<Record<string, unknown>>;
-  /** The ids of runners to stay off, at most 32. If only they match for a minute, they get the work. */
+  /** The ids of runners to avoid, at most 32. If only those runners match for a minute, they get the work. */
   readonly avoidRunners?: readonly string[];
 }

@@ -1,4 +1,7 @@
-/** The tasks of the benchmark executor, for its producers. Both take `BenchmarkArgs` and return `BenchmarkResult`. */
+/**
+ * Defines the benchmark executor's tasks for the code that submits them. Both take `BenchmarkArgs` and return
+ * `BenchmarkResult`.
+ */
 
 export { BENCHMARK_TASK, PREPARE_TASK } from '@reelhost/protocol/internal';
 
@@ -22,15 +25,15 @@ export type BenchmarkArgs = {
   readonly entrypoint?: readonly string[] | undefined;
   readonly cmd?: readonly string[] | undefined;
   readonly env?: Readonly<Record<string, string>> | undefined;
-  /** Default 1. Each gets a new container. */
+  /** The number of iterations, each of which gets a new container. Default 1. */
   readonly iterations?: number | undefined;
   /** Go on after a non-zero exit code. */
   readonly allowFailure?: boolean | undefined;
-  /** Read after each iteration. A relative path starts at the image's working directory. */
+  /** The files to read after each iteration. A relative path starts at the image's working directory. */
   readonly files?: readonly string[] | undefined;
   /** Report the size of `files` without their text. */
   readonly sizesOnly?: boolean | undefined;
-  /** For each iteration, from the start of its program. */
+  /** The time limit of each iteration, from the start of its program. */
   readonly timeoutSec: number;
   /** All iterations together, with the setup of their containers, get `timeoutSec` plus this. Default 0. */
   readonly graceSec?: number | undefined;
@@ -59,9 +62,9 @@ export type BenchmarkIteration = {
   readonly files: readonly { readonly path: string; readonly bytes: number; readonly text?: string }[];
 };
 
-/** A failure before the first iteration fails the job instead. */
+/** The result of a benchmark. A failure before the first iteration fails the job instead. */
 export type BenchmarkResult = {
-  /** Includes the one that failed or was stopped. */
+  /** The iterations, including one that failed or was stopped. */
   readonly iterations: readonly BenchmarkIteration[];
   readonly failure?: { readonly code: string; readonly message: string };
   /** With `failure`: makes the broker list the job as failed, with this reason. */

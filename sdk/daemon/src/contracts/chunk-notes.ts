@@ -1,4 +1,7 @@
-/** The notes of kept-chunks.ts. They lie in the state directory, so reading one never waits for a user's disk. */
+/**
+ * Reads and writes the notes of kept-chunks.ts. They are in the state directory, so a read never waits for a user's
+ * disk.
+ */
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -12,9 +15,9 @@ export type Command = Pick<LocalRunOrder, 'argv' | 'cwd' | 'preset' | 'chunkSec'
 export interface Note {
   readonly schema: 'reelhost.kept-chunks/1';
   readonly folder: string;
-  /** Equal for jobs with the same command. */
+  /** The {@link commandKey} of the job. */
   readonly command: string;
-  /** Its job has failed, so the next one with that command takes the folder over. */
+  /** Whether the job has failed, so that the next job with the same command may take over the folder. */
   readonly isFree: boolean;
 }
 
@@ -33,7 +36,7 @@ export async function hasReachableChunks(stateDir: string, jobId: string): Promi
   return parent !== undefined && (await answersSoon(parent));
 }
 
-/** Equal for jobs with the same command, with or without `-y`. */
+/** Returns a key that is equal for jobs with the same command, with or without `-y`. */
 export function commandKey({ argv, cwd, preset, chunkSec, gateway }: Command): string {
   const facts = [argv.filter((word) => word !== '-y'), cwd, preset, chunkSec, gateway?.url, gateway?.org];
   return createHash('sha256').update(JSON.stringify(facts)).digest('hex');

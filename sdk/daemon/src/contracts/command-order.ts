@@ -1,7 +1,8 @@
 /**
- * What the owner gives a job outside the journal: a command line, an environment, standard input. These are files in
- * the private folder `commands/`, under the job's id, so neither a gateway nor another user of the socket can make,
- * read or change them. `submit` writes them before it enqueues, the command executor reads them, the broker removes them.
+ * Defines and reads what the owner gives a job outside the journal: a command line, an environment and standard input.
+ * These are files in the private folder `commands/`, under the job's id, so neither a gateway nor another user of the
+ * socket can make, read or change them. `submit` writes them before it enqueues, the command executor reads them, the
+ * broker removes them.
  */
 import { existsSync, lstatSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,10 +11,12 @@ import { readOwnedFile } from '../fs/owned-file.js';
 
 export { hasCommandOrder } from '@reelhost/protocol/internal';
 
-/** The tasks of `submit -- COMMAND`. Only their resources limit how many jobs of the second run at once. */
+/** The tasks of `submit -- COMMAND`. How many `withUses` jobs run at once is limited only by their resources. */
 export const COMMAND_TASKS = { plain: 'reelhost.command.v1', withUses: 'reelhost.command-uses.v1' } as const;
 
-/** `command` lasts as long as the job is listed. The others go as soon as it cannot run again. */
+/**
+ * The files of an order. `command` stays while the job is listed. The others are removed once the job cannot run again.
+ */
 export const ORDER_FILES = ['env', 'stdin', 'command'] as const;
 export type OrderFile = (typeof ORDER_FILES)[number];
 
@@ -26,11 +29,11 @@ export interface OrderedCommand {
   readonly umask: number;
   /** The submitter's `oom_score_adj`, on Linux. */
   readonly oomScore?: number | undefined;
-  /** Absolute paths of the files to flush. Absent: whole file systems. */
+  /** The absolute paths of the files to flush. If it is absent, whole file systems are flushed. */
   readonly outputs?: readonly string[] | undefined;
   /** Standard error goes to the pipe of standard output. */
   readonly mergeOutput?: boolean | undefined;
-  /** Its `--retries`, for `rerun`. The broker's number also counts the attempts before a `retry`. */
+  /** The job's `--retries`, for `rerun`. The broker's number also counts the attempts before a `retry`. */
   readonly retries?: number | undefined;
   /** What `rerun` must know once the other files are gone. Absent before 0.4.0. */
   readonly given?: {
@@ -51,12 +54,12 @@ export interface OrderedEnvironment {
   readonly inherited: Readonly<Record<string, string | null>>;
   /** From `--env NAME`. */
   readonly named: Readonly<Record<string, string>>;
-  /** From `--env NAME=VALUE`. They may contain `{uses.NAME}`. */
+  /** From `--env NAME=VALUE`. The values may contain `{uses.NAME}`. */
   readonly templates: Readonly<Record<string, string>>;
   readonly hasStdin: boolean;
 }
 
-/** Of a job, or of a schedule's order. */
+/** Matches the id of a job's order, or of a schedule's. */
 const ORDER_ID = /^(?:schedule-)?[0-9a-f]{32}$/;
 
 export function isCommandTask(task: string): boolean {
@@ -76,17 +79,17 @@ export function orderFile(stateDir: string, jobId: string, kind: OrderFile): str
   return join(ordersFolder(stateDir), `${jobId}.${kind}`);
 }
 
-/** Null if there is none, or this user may not read it. */
+/** Reads an order's file `command`. Returns null if there is none, or if this user may not read it. */
 export function readOrderedCommand(stateDir: string, jobId: string): OrderedCommand | null {
   return readOrder<OrderedCommand>(stateDir, jobId, 'command', 'reelhost.command/1');
 }
 
-/** Null if there is none, or this user may not read it. */
+/** Reads an order's file `env`. Returns null if there is none, or if this user may not read it. */
 export function readOrderedEnvironment(stateDir: string, jobId: string): OrderedEnvironment | null {
   return readOrder<OrderedEnvironment>(stateDir, jobId, 'env', 'reelhost.environment/1');
 }
 
-/** Drops the cause of a failure, because a parser's message quotes the text. */
+/** Returns null at any failure and drops its cause, because a parser's message would quote the order's text. */
 function readOrder<Order extends { readonly schema: string }>(
   stateDir: string,
   jobId: string,

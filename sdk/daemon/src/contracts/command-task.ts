@@ -1,4 +1,4 @@
-/** The syntax of a `[[task]]`, shared by the configuration and the command executor. */
+/** Parses and validates a `[[task]]`, for the configuration and the command executor. */
 import { readJobPlaceholder } from './job-placeholders.js';
 
 /**
@@ -25,7 +25,7 @@ export function parseArgument(template: string): (string | Placeholder)[] {
   return parse(template, (name) => FIELD.test(name) || isOfJob(name));
 }
 
-/** The same for a value of `env`, where only `{uses.…}` and `{after.…}` are placeholders. */
+/** Like {@link parseArgument}, for a value of `env`, where only `{uses.…}` and `{after.…}` are placeholders. */
 export function parseVariable(template: string): (string | Placeholder)[] {
   return parse(template, isOfJob);
 }

@@ -1,6 +1,7 @@
 /**
- * How an executor tells `reelhost health` that a fault of the host keeps it from working. It withdraws its tasks and
- * registers this one instead, with the fault as attributes. So the fault ends with its connection, and is never stale.
+ * Defines how an executor reports to `reelhost health` that a fault of the host keeps it from working. It withdraws its
+ * tasks and registers this one instead, with the fault as attributes. The fault therefore ends with the executor's
+ * connection, and is never stale.
  */
 
 export const EXECUTOR_FAULT_TASK = 'reelhost.fault.v1';
@@ -12,10 +13,13 @@ export type ExecutorFault = {
   readonly fix: string | null;
 };
 
-/** `up` sets it for an executor that returns from standby: the {@link sandboxStrength} below which it has a fault. */
+/**
+ * The variable in which `up` gives an executor that returns from standby its minimum {@link sandboxStrength}. A weaker
+ * sandbox is a fault.
+ */
 export const MIN_SANDBOX_VARIABLE = 'REELHOST_MIN_SANDBOX_STRENGTH';
 
-/** 0 without a sandbox, 1 if it closes the files, 2 if it closes the network too. */
+/** Returns 0 without a sandbox, 1 if the sandbox isolates the files, and 2 if it isolates the network too. */
 export function sandboxStrength({ name, network }: { readonly name: unknown; readonly network: unknown }): number {
   return Number(name !== 'none') + Number(network === 'closed');
 }

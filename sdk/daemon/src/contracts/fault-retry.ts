@@ -1,15 +1,19 @@
 /**
- * `reelhost up` starts an executor unattended, so a built-in one never exits over what the host lacks: it connects,
- * reports a fault and keeps trying. Started by hand, it exits, because somebody reads its exit code.
+ * Defines how built-in executors retry after a fault. `reelhost up` starts them unattended, so they never exit because
+ * the host lacks something. They connect, report a fault and keep trying. An executor that was started by hand exits,
+ * because somebody reads its exit code.
  */
 import type { ExecutorFault } from './executor-fault.js';
 
-/** `up` sets it to 1 for its built-in executors. A line on their standard input then means: retry now. */
+/**
+ * `up` sets this variable to 1 for its built-in executors. A line on their standard input then makes them retry at
+ * once.
+ */
 export const RETRY_FAULTS_VARIABLE = 'REELHOST_RETRY_FAULTS';
 
 /** The attributes of the fault of such an executor. */
 export type RetriedFault = ExecutorFault & {
-  /** When the attempt that last found it began, in Unix milliseconds. */
+  /** The start of the latest attempt that found the fault, in Unix milliseconds. */
   readonly triedAt: number;
   /** This process has never been able to work. */
   readonly isAtStart: boolean;

@@ -1,6 +1,7 @@
 /**
- * When an address last answered this host. The record in `gateway-answers/` tells an outage from a mistyped address, also
- * after a restart. It holds no start of an outage, because nobody knows what the gateway did while nobody asked it.
+ * Records when a gateway last answered this host. The record in `gateway-answers/` distinguishes an outage from a
+ * mistyped address, even after a restart. It does not hold the start of an outage, because the gateway's state is
+ * unknown while no request is sent.
  */
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -9,10 +10,10 @@ import { writeWhole } from '../fs/whole-file.js';
 import type { GatewayOutage } from './gateway-outage.js';
 
 const RECORD_EVERY_MS = 10_000;
-/** One request that a proxy has cut is no outage. */
+/** Failures count as an outage only after this long, because a proxy may cut a single request. */
 const OUTAGE_AFTER_MS = 1_000;
 
-/** Unix milliseconds. Undefined without a readable record. */
+/** Returns when the gateway last answered, in Unix milliseconds, or undefined without a readable record. */
 export function lastAnswerOf(stateDir: string, gateway: string): number | undefined {
   try {
     return Date.parse(readFileSync(recordOf(stateDir, gateway), 'utf8').trim()) || undefined;
@@ -21,7 +22,7 @@ export function lastAnswerOf(stateDir: string, gateway: string): number | undefi
   }
 }
 
-/** Hears how an engine's requests end, keeps the record, and tells jobs of an outage. */
+/** Receives the outcome of an engine client's requests, updates the record, and notifies jobs of an outage. */
 export class GatewayContact {
   outage: GatewayOutage | undefined;
   readonly #listeners = new Set<(outage: GatewayOutage | undefined) => void>();

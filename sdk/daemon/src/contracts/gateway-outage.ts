@@ -1,4 +1,4 @@
-/** How a job's progress reports that its gateway is unavailable. The report ends with the job, so it cannot go stale. */
+/** Reports in a job's progress that its gateway is unavailable. The report ends with the job, so it cannot go stale. */
 import type { ProgressReport } from '@reelhost/protocol';
 import type { ReportedFacts } from '@reelhost/protocol/internal';
 
@@ -25,7 +25,7 @@ export function outageReport({ gateway, why: error, answeredAt }: GatewayOutage)
   };
 }
 
-/** Undefined for any other report. */
+/** Returns the outage that a progress report describes, or undefined for any other report. */
 export function outageIn(
   report: (ReportedFacts & { readonly detail?: string | null | undefined }) | null,
 ): GatewayOutage | undefined {

@@ -7,7 +7,7 @@ import { gatewaySocketOf, gatewaySocketsIn } from './gateway-sockets.js';
 const dir = mkdtempSync(join(tmpdir(), 'rh-sockets-'));
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-it('the newest gateway comes first, and other files are none', () => {
+it('lists the newest gateway first, and ignores other files', () => {
   for (const [at, pid] of [7, 9, 8].entries()) {
     writeFileSync(gatewaySocketOf(dir, pid), '');
     utimesSync(gatewaySocketOf(dir, pid), at, at);

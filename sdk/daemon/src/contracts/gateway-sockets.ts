@@ -1,4 +1,6 @@
-/** Where the gateways of a state folder listen for their owner's commands. Each has a socket named after its process. */
+/**
+ * Finds the sockets on which a state directory's gateways take their owner's commands. Each is named after its process.
+ */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { MAX_SOCKET_PATH_BYTES } from '@reelhost/protocol';
@@ -12,8 +14,8 @@ export interface GatewaySocket {
 }
 
 /**
- * The path for a process.
- * @throws Error when it is too long. The system would cut it, and make the socket in another folder.
+ * Returns the path of a gateway process's socket.
+ * @throws Error if the path is too long, because the system would truncate it and create the socket in another folder
  */
 export function gatewaySocketOf(stateDir: string, pid: number): string {
   const path = join(stateDir, `gateway.${pid}.sock`);

@@ -1,6 +1,6 @@
 /**
- * What `reelhost doctor` prints. Each executor brings checks of its own. The code of a check never changes, its words
- * may.
+ * Builds the results that `reelhost doctor` prints. Each executor adds checks of its own. The code of a check never
+ * changes, but its wording may.
  */
 
 export interface CheckResult {
@@ -16,7 +16,7 @@ export function pass(code: string, message: string): CheckResult {
   return { code, state: 'pass', message, fix: null };
 }
 
-/** It works, with a drawback. */
+/** Builds the result for something that works, but with a drawback. */
 export function warn(code: string, message: string, fix: string): CheckResult {
   return { code, state: 'warn', message, fix };
 }
@@ -25,7 +25,7 @@ export function fail(code: string, message: string, fix: string | null): CheckRe
   return { code, state: 'fail', message, fix };
 }
 
-/** It does not apply, or cannot be known yet. */
+/** Builds the result for a check that does not apply, or cannot be decided yet. */
 export function skip(code: string, message: string): CheckResult {
   return { code, state: 'skip', message, fix: null };
 }

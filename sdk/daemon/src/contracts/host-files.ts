@@ -1,7 +1,7 @@
 /**
- * The small files in a state directory by which daemons and commands know of each other. Each is replaced as a whole.
- * The pause and the cancels are written by commands, which may run at once: the last one wins. Every other file has one
- * writing process. Other programs read them too, so fields are only ever added. Times are RFC 3339, UTC.
+ * Defines the small files in a state directory through which daemons and commands share their state. Each is replaced
+ * as a whole. The pause and the cancels are written by commands, which may run at once: the last one wins. Every other
+ * file has one writing process. Other programs read them too, so fields are only ever added. Times are RFC 3339, UTC.
  */
 
 import { closeSync, constants, fstatSync, openSync, readFileSync } from 'node:fs';
@@ -14,11 +14,11 @@ import { bootId } from '../platform/boot.js';
 export interface BrokerAddressFile {
   readonly schema: 'reelhost.broker-address/1';
   readonly socket: string;
-  /** If a logout removes `socket`: the one that stays, and the process that listens there. */
+  /** The persistent socket and the process that listens on it, if a logout removes `socket`. */
   readonly lasting?: { readonly socket: string; readonly pid: number; readonly mark: string | null };
 }
 
-/** An older status file means a stuck bridge; three of its write intervals, in milliseconds. */
+/** A status file older than this means that the bridge is stuck. It equals three of the bridge's write intervals. */
 export const BRIDGE_STALE_MS = 15_000;
 
 /** `bridge.status.json` and `bencher.status.json`: written at every change, and often enough that its age shows a stuck bridge. */
@@ -37,7 +37,7 @@ export interface BridgeStatusFile extends BridgeView {
   readonly reason?: string;
   /** When the bridge tries to connect next. Null unless it waits for that. */
   readonly nextAttemptAt: string | null;
-  /** Why: `owner`, or a rule of work-gate.ts. */
+  /** Why the bridge is paused: `owner`, or a rule of work-gate.ts. */
   readonly pauseCode: string | null;
   readonly pauseNote: string | null;
   readonly pausedUntil: string | null;
@@ -45,7 +45,7 @@ export interface BridgeStatusFile extends BridgeView {
   readonly updatedAt: string;
 }
 
-/** The part of it that comes from the bridge's core. */
+/** The part of the status file that comes from the bridge's core. */
 export interface BridgeView {
   readonly state: string;
   readonly healthy: boolean;
@@ -75,7 +75,7 @@ export interface ModelRelayView {
   /** Null until the server has listed its models. */
   readonly serverKind: string | null;
   readonly models: readonly string[];
-  /** Why it could not be asked for them the last time. */
+  /** Why the latest request for the server's models failed. */
   readonly problem: string | null;
   /** The limit of `active`. */
   readonly concurrency: number;
@@ -105,21 +105,27 @@ export interface BridgeJob {
   readonly leaseLeftMs: number | null;
   /** The op in progress. Null between ops. */
   readonly op: string | null;
-  /** It has ended here; the gateway has not confirmed that yet. */
+  /** The job has ended on this host, and the gateway has not confirmed that yet. */
   readonly ending: boolean;
-  /** If the host's owner ends it, its engine replays it. False: its workflow run fails. Since 0.5.0. */
+  /**
+   * Whether the job's engine client replays it if the host's owner ends it. If false, its workflow run fails. Since
+   * 0.5.0.
+   */
   readonly isReplayed?: boolean | undefined;
-  /** After a cancel of it, the host takes no job of the gateway for 2 minutes. */
+  /** After a cancel of this job, the host takes no job from the gateway for 2 minutes. */
   readonly drainsAfterCancel?: boolean;
-  /** Only if `pause --now` keeps it: it fails, or its Remotion workspace is lost, unless the pause is over by then. */
+  /**
+   * Set only if `pause --now` keeps the job. Unless the pause is over by this time, the job fails or loses its Remotion
+   * workspace.
+   */
   readonly resumeBy?: string;
   /** When the job's token ends. The job fails unless it is over by then. */
   readonly finishBy?: string;
-  /** At this time its present op continues in spite of `pause --now`. Since 0.6.0. */
+  /** At this time the job's current op continues in spite of `pause --now`. Since 0.6.0. */
   readonly continuesAt?: string;
-  /** `pause --now` does not hand it back. Since 0.6.0. */
+  /** `pause --now` does not hand this job back. Since 0.6.0. */
   readonly staysInPause?: boolean;
-  /** Its present work must not be suspended. Since 0.6.0. */
+  /** The job's current work must not be suspended. Since 0.6.0. */
   readonly runsOn?: boolean;
   /** The job's name and organisation, if the gateway gave them. Printable, and for showing only. */
   readonly name?: string | undefined;
@@ -142,7 +148,7 @@ export interface BridgeControlFile {
   readonly note?: string;
   /** The pause ends by itself at this time. */
   readonly until?: string;
-  /** It also ends at this uptime of the host. Since 0.5.0. */
+  /** The pause also ends when the host reaches this uptime. Since 0.5.0. */
   readonly untilUptimeSec?: number;
   /** Until then `reelhost leave` waits for the gateway's jobs, so the bridge lets them run. Since 0.7.0. */
   readonly leavesBy?: string;
@@ -172,11 +178,14 @@ export interface GuestStatusFile {
 /** Why a guest may not work. */
 export type GuestCode = 'outside_hours' | 'in_use' | 'on_battery' | 'presence_unknown';
 
-/** How considerate a host is: the table `[guest]` of the configuration. */
+/** The rules for when and how a host may work: the table `[guest]` of the configuration. */
 export interface GuestRules {
-  /** When it may work, e.g. `Mon-Fri 18:00-08:00`. Empty: always. */
+  /** When the host may work, such as `Mon-Fri 18:00-08:00`. An empty list means always. */
   readonly hours: readonly string[];
-  /** It works only when nobody has used the computer for so many minutes. 0: it works beside a person. */
+  /**
+   * The host works only when nobody has used the computer for this many minutes. With 0 it also works while it is in
+   * use.
+   */
   readonly away_min: number;
   readonly on_battery: 'work' | 'pause';
   /** What becomes of running work when the host may no longer work. */
@@ -201,14 +210,14 @@ export const HOST_FILES = {
   upLock: 'up.lock',
   /** A folder: requests of commands to `reelhost up`, and its replies. */
   upRequests: 'up.requests',
-  /** A folder: the log of `reelhost up` and its parts. */
+  /** A folder: the log of `reelhost up` and its components. */
   hostLog: 'up.logs',
 } as const;
 
-/** Ours have a few kilobytes. */
+/** The size limit of a host file. Valid ones have a few kilobytes. */
 const MAX_FILE_BYTES = 4_194_304;
 
-/** Reads a file, and never waits: a pipe in its place must not stop the reader. @throws Error */
+/** Reads a host file without blocking, so that a pipe at its path cannot stop the reader. @throws Error */
 export function readHostFile(stateDir: string, name: keyof typeof HOST_FILES): string {
   const file = openSync(join(stateDir, HOST_FILES[name]), constants.O_RDONLY | constants.O_NONBLOCK);
   try {

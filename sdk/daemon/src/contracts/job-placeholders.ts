@@ -1,4 +1,6 @@
-/** The placeholders that the broker's order fills: the units that a job holds, and the outcomes of its dependencies. */
+/**
+ * Parses the placeholders that the broker's order fills: the units that a job holds, and its dependencies' outcomes.
+ */
 
 export type DependencyField = 'id' | 'state' | 'stdout' | 'result' | 'error';
 
@@ -18,7 +20,10 @@ const AFTER = /^after\.(?:(\d{1,4})\.)?(?:(id|state|stdout)|(result|error)(?:\.(
 export const STDIN_RULE = 'must be one placeholder of a dependency, such as "{after.stdout}" or "{after.result}"';
 export const TWO_INPUTS = 'its [[task]] has the key stdin, so the job cannot also have --stdin';
 
-/** Undefined for any other name. Releases up to 0.2.0 kept all names with a dot as text, and the others still are. */
+/**
+ * Parses a `uses.…` or `after.…` name, and returns undefined for any other. Other names with a dot stay text, as all
+ * such names did up to 0.2.0.
+ */
 export function readJobPlaceholder(name: string): JobPlaceholder | undefined {
   const [, resource] = USES.exec(name) ?? [];
   if (resource !== undefined) return { kind: 'uses', resource };
@@ -36,9 +41,9 @@ export function readStdinPlaceholder(text: string): AfterPlaceholder | undefined
 
 /** What a job must have, so that some placeholders can be filled. */
 export type JobDemands = {
-  /** Resources of which it holds named units. */
+  /** The resources of which the job must hold named units. */
   readonly units: string[];
-  /** The least number of dependencies. */
+  /** The minimum number of dependencies. */
   readonly after: number;
   /** A placeholder without a number, which allows only one dependency. */
   readonly single: string | null;

@@ -1,6 +1,7 @@
 /**
  * Remembers where each chunked encode keeps its temporary files. Unlike a work folder, this folder outlives its
- * executor. It goes when the job succeeds, fails for good or is cancelled, and at the latest with the job's order.
+ * executor. It is removed when the job succeeds, fails for good or is cancelled, and at the latest with the job's
+ * order.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -31,8 +32,9 @@ export function openChunkFolder(stateDir: string, jobId: string, parent: string,
 }
 
 /**
- * Undefined if the job has none. Beside a shared output, somebody else could have put a link in its place.
- * @param exists the default takes a disk error for a missing folder
+ * Returns the job's folder of chunks, or undefined if it has none. A link does not count, because another user could
+ * have put one beside a shared output.
+ * @param exists the default treats a disk error as a missing folder
  */
 export function chunkFolderOf(
   stateDir: string,
@@ -50,7 +52,10 @@ export function freeChunks(stateDir: string, jobId: string): void {
   if (note !== undefined) writeNote(stateDir, jobId, { ...note, isFree: true });
 }
 
-/** If its disk is away, the note stays for {@link sweepChunks}. @returns whether a folder was removed */
+/**
+ * Removes a job's chunks. If their disk is unavailable, the note stays for {@link sweepChunks}.
+ * @returns whether a folder was removed
+ */
 export async function removeChunks(stateDir: string, jobId: string): Promise<boolean> {
   const note = readNote(stateDir, jobId);
   if (note === undefined || !existsSync(dirname(note.folder))) return false;
@@ -62,14 +67,14 @@ export async function removeChunks(stateDir: string, jobId: string): Promise<boo
   return folder !== undefined;
 }
 
-/** Removes the chunks of jobs that can no longer be retried. It skips a disk that stays silent. */
+/** Removes the chunks of jobs that can no longer be retried. It skips a disk that does not respond. */
 export async function sweepChunks(stateDir: string): Promise<void> {
   for (const jobId of notedJobs(stateDir))
     if (readLocalOrder(stateDir, jobId) === null && (await hasReachableChunks(stateDir, jobId)))
       await removeChunks(stateDir, jobId);
 }
 
-/** The jobs that have begun this very command, or else any, in chunks or on a fleet. Some may have ended. */
+/** Lists the jobs that have begun `order`, or without it any command, in chunks or on a fleet. Some may have ended. */
 export function jobsWithChunks(stateDir: string, order?: Command): string[] {
   const jobs = notedJobs(stateDir);
   return order === undefined ? jobs : jobs.filter((jobId) => readNote(stateDir, jobId)?.command === commandKey(order));

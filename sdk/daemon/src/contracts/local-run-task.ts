@@ -1,2 +1,2 @@
-/** The task of `reelhost run`. */
+/** Exports the name of the task of `reelhost run`. */
 export { LOCAL_RUN_TASK } from '@reelhost/protocol/internal';

@@ -24,7 +24,7 @@ it.runIf(requires('linux')).each([
   expect([existsSync(folder), existsSync(note)]).toEqual([stays, stays]);
 });
 
-it('removes a work folder whose disk was away at the end of its job, and forgets one that stays away', async () => {
+it('removes a work folder whose disk was missing at the end of its job, and forgets one whose disk stays missing', async () => {
   const stateDir = await scope.tempDir();
   const folderOf = (job) => join(stateDir, job, workFolderName(job));
   for (const job of ['returns', 'retired']) noteWorkFolder(stateDir, job, folderOf(job))();

@@ -1,9 +1,10 @@
 /**
- * How `reelhost run` hands a command of the person at this computer to the ffmpeg executor.
+ * Stores the orders with which `reelhost run` passes a user's command to the ffmpeg executor.
  *
- * Such a command may name any file of that person, so it must never come from anybody else. The job itself says
- * nothing: its order is a file in the state directory, under the id of the job. A gateway cannot make one, because the
- * ops of its sessions write in their own folders only. Neither can another user who may open the broker's socket.
+ * Such a command may name any file of that user, so it must never come from anybody else. The job itself therefore
+ * carries no command. Its order is a file in the state directory, named after the job's id. A gateway cannot create
+ * one, because the ops of its sessions write only in their own folders. Neither can another user who may open the
+ * broker's socket.
  */
 
 import { type BigIntStats, existsSync, lstatSync, readdirSync, rmSync, statSync, utimesSync } from 'node:fs';
@@ -44,15 +45,18 @@ export interface LocalRunOrder {
   /** Default: chunks only for a preset with a long input. */
   readonly chunkSec?: number | 'off' | undefined;
   readonly gateway?: GatewayOrder | undefined;
-  /** What the steps of a chunked encode inherit from the job. */
+  /** What the parts of a chunked encode inherit from the job. */
   readonly terms?: StepTerms | undefined;
-  /** This job is a step of a chunked encode. It runs only while that job has its folder, and the input this mark. */
+  /**
+   * Set if this job is a part of a chunked encode. It runs only while that encode has its folder, and the input has the
+   * fingerprint `mark`.
+   */
   readonly step?: StepOrder | undefined;
   /** Nothing is encoded: this job removes what the cancelled job with this id has left at `gateway`. */
   readonly clears?: string | undefined;
 }
 
-/** What ties a step to its chunked encode. */
+/** What ties a part to its chunked encode. */
 export interface StepOrder {
   readonly of: string;
   readonly input: string;
@@ -109,9 +113,12 @@ export interface PresetOrder {
 /** A file of a watched folder. */
 export interface FoundFile {
   readonly path: string;
-  /** Its {@link fileMark} when it was found. Another file, or a link, is not read. */
+  /** The file's {@link fileMark} when it was found. A file with another fingerprint, or a link, is not read. */
   readonly mark: string;
-  /** Marks of its older results, which may be replaced. Beside any other file the result gets another name. */
+  /**
+   * The fingerprints of the file's older results, which may be replaced. If any other file is in the way, the result
+   * gets another name.
+   */
   readonly results: readonly string[];
   /** Those results are of another file that had this name, so what the job replaces is kept as a backup. */
   readonly needsBackup?: boolean;
@@ -121,21 +128,21 @@ export interface FoundFile {
   readonly outFolder?: string | undefined;
 }
 
-/** Size and time of a regular file; undefined for anything else. A changed file has another mark. */
+/** Returns a regular file's fingerprint, made of its size and modification time, or undefined for anything else. */
 export function fileMark(path: string): string | undefined {
   const seen = lstatSync(path, { bigint: true, throwIfNoEntry: false });
   return seen?.isFile() === true ? markOf(seen) : undefined;
 }
 
-/** The same for a file whose facts are known. */
+/** Like {@link fileMark}, for a file whose stats are known. */
 export function markOf({ size, mtimeNs }: BigIntStats): string {
   return `${size}:${mtimeNs}`;
 }
 
-/** As long as the broker keeps finished jobs by default. Older orders are removed. */
+/** How long an order is kept, which equals the broker's default for finished jobs. */
 const KEPT_MS = 7 * 86_400_000;
 const FOLDER = 'orders';
-/** Its time is that of the last search for old orders. */
+/** The file whose modification time dates the last sweep for old orders. */
 const SWEPT = 'swept';
 const SWEEP_EVERY_MS = 3_600_000;
 const FINISHED = '.finished';
@@ -146,7 +153,7 @@ export function writeLocalOrder(stateDir: string, jobId: string, order: LocalRun
   const folder = openOrders(stateDir);
   // Only the submitter of a new job has renewed the orders of those that still wait.
   if (order.step === undefined && order.clears === undefined && isOrderSweepDue(stateDir)) removeOldOrders(folder);
-  // Two watches of one folder order the same job.
+  // Replace an existing order, because two watches of one folder order the same job.
   writeWhole(join(folder, `${jobId}.json`), JSON.stringify(order));
 }
 
@@ -176,10 +183,12 @@ export function renewLocalOrder(stateDir: string, jobId: string): void {
   for (const path of paths) if (existsSync(path)) utimesSync(path, new Date(), new Date());
 }
 
-/** Removes the order and files of a job that will not run again. A watch may still need the marks of its outputs. */
+/**
+ * Removes the order and files of a job that will not run again. A watch may still need the fingerprints of its outputs.
+ */
 export function removeLocalOrder(stateDir: string, jobId: string): void {
-  for (const ending of ['.json', '.log', '.report', FINISHED])
-    rmSync(join(stateDir, FOLDER, jobId + ending), { force: true });
+  for (const suffix of ['.json', '.log', '.report', FINISHED])
+    rmSync(join(stateDir, FOLDER, jobId + suffix), { force: true });
 }
 
 function ageMs(path: string, now: number = Date.now()): number {
@@ -194,16 +203,16 @@ function removeOldOrders(folder: string): void {
       rmSync(join(folder, name), { force: true, recursive: true });
 }
 
-/** A complete output that waits for its final name, under a hidden one. */
+/** A complete output that has a hidden name, and is waiting for its final one. */
 export interface FinishedFile {
   readonly beside: string;
   readonly to: string;
-  /** Its name when `to` is taken. */
+  /** The name to use if `to` is taken. */
   readonly instead: string;
   readonly replaces: boolean;
-  /** A watch's playlist names it, so `to` must end up with its bytes. Since 0.13.0. */
+  /** A watch's playlist names this file, so `to` must end up with its bytes. Since 0.13.0. */
   readonly isSegment?: boolean;
-  /** Device and inode: the same under every name. A reboot may change the device. */
+  /** The file's device and inode, which a rename keeps. A reboot may change the device. */
   readonly id: string;
   readonly bytes: number;
 }

@@ -1,2 +1,2 @@
-/** The value of `REELHOST_CHILD` in a host that starts on demand. It does not end with the job that started it. */
+/** The value of `REELHOST_CHILD` in a host that starts on demand, so that the host outlives the job that started it. */
 export const NO_JOB_MARKER = 'none:';

@@ -1,11 +1,14 @@
-/** The tasks that a host offers to its gateway, as `up` passes them on and `status` reads them. docs/guides/fleet-tasks.md */
+/**
+ * Defines the tasks that a host offers to its gateway, as `up` passes them on and `status` reads them. See
+ * docs/guides/fleet-tasks.md.
+ */
 
 export type OfferedValue = string | number | boolean;
 
 export interface OfferedRange {
   readonly min: number;
   readonly max: number;
-  /** It takes only whole numbers. */
+  /** Whether the range has only whole numbers. */
   readonly isWhole: boolean;
 }
 
@@ -26,9 +29,9 @@ export interface OfferedArgs {
   readonly texts?: Readonly<Record<string, OfferedText>> | undefined;
 }
 
-/** For the inputs of one job together. */
+/** The limits for all inputs of one job together. */
 export interface InputLimits {
-  /** Files and folders. */
+  /** The most files and folders. */
   readonly maxFiles: number;
   readonly maxBytes: number;
 }
@@ -41,22 +44,22 @@ export interface Offer extends OfferedArgs {
   readonly task: string;
   /** The broker's names of the processes that the owner has configured for this task. */
   readonly executors: readonly string[];
-  /** It is a `[[task]]`, so reelhost makes its result. */
+  /** Set if the task is a `[[task]]`, whose result reelhost makes. */
   readonly isCommand?: true | undefined;
-  /** Its command has `{file}`, which the owner's `defaults` must not fill for a sender. */
+  /** Set if the task's command has `{file}`, which the owner's `defaults` must not fill for a sender. */
   readonly needsFile?: true | undefined;
   /** The arguments whose files and folders a sender may bring. Unset if there are none. */
   readonly inputs?: readonly string[] | undefined;
   /** Default: {@link DEFAULT_INPUT_LIMITS}. */
   readonly inputLimits?: InputLimits | undefined;
-  /** The configuration says so. Otherwise the executor must declare it. */
+  /** Whether the configuration declares the task idempotent. Otherwise the executor must declare that. */
   readonly isIdempotent: boolean;
   /** Set if the task runs in a sandbox. */
   readonly sandbox?: true | undefined;
 }
 
 export interface OfferState extends OfferedArgs, Pick<Offer, 'task' | 'inputs' | 'sandbox'> {
-  /** Why the gateway does not get it now. */
+  /** Why the task is not offered to the gateway at present. */
   readonly problem: 'unserved' | 'not_idempotent' | null;
 }
 
@@ -66,7 +69,7 @@ interface Server {
   readonly tasks: Readonly<Record<string, { readonly idempotent?: boolean | undefined }>>;
 }
 
-/** Which offers the executors in this registry can fulfil. One on standby counts. */
+/** Decides which offers the executors in this registry can fulfil. An executor on standby counts. */
 export function offerStates(offers: readonly Offer[], runtimes: readonly Server[]): OfferState[] {
   return offers.map((offer) => ({
     task: offer.task,

@@ -1,7 +1,7 @@
 /**
- * A claim says that a living process of the owner is submitting or retrying a job. The broker keeps a claimed order that
- * has no job yet, and takes a claim as the proof that a `retry` is the owner's. It is an empty file whose name has all
- * facts, so it is never torn. It ends with its process and needs no flush.
+ * Manages claim files, which show that a living process of the owner is submitting or retrying a job. The broker keeps
+ * a claimed order that has no job yet, and takes a claim as proof that a `retry` comes from the owner. The file is
+ * empty and has all facts in its name, so it is never torn. A claim ends with its process and needs no flush.
  */
 import { existsSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -33,7 +33,7 @@ export function claimJob(stateDir: string, jobId: string): Claim {
   return claimOf(stateDir, name);
 }
 
-/** Also those of processes that have ended. */
+/** Lists all claims, including those of processes that have ended. */
 export function readClaims(stateDir: string): Claim[] {
   const folder = claimsFolder(stateDir);
   return existsSync(folder) ? readdirSync(folder).map((name) => claimOf(stateDir, name)) : [];

@@ -1,9 +1,12 @@
-/** Tells a watch how the ffmpeg executor left a job's outputs. The note expires with the old orders. */
+/** Records for a watch how the ffmpeg executor left a job's outputs. The note expires with the old orders. */
 import { readOwnedFile } from '../fs/owned-file.js';
 import { writeWhole } from '../fs/whole-file.js';
 import { fileMark, jobFile } from './local-run.js';
 
-/** Notes the {@link fileMark} of each delivered output, so that a watch which misses the job's end can tell a later edit. */
+/**
+ * Notes the {@link fileMark} of each delivered output, so that a watch which misses the job's end can detect a later
+ * edit.
+ */
 export function noteOutputMarks(stateDir: string, jobId: string, outputs: readonly { readonly path: string }[]): void {
   try {
     const marks = outputs.flatMap(({ path }) => fileMark(path) ?? []);
@@ -13,7 +16,7 @@ export function noteOutputMarks(stateDir: string, jobId: string, outputs: readon
   }
 }
 
-/** Undefined if the executor has noted none, as before 0.12.0. */
+/** Reads the outputs' fingerprints. Returns undefined if the executor has noted none, as before 0.12.0. */
 export function readOutputMarks(stateDir: string, jobId: string): readonly string[] | undefined {
   try {
     return JSON.parse(readOwnedFile(jobFile(stateDir, jobId, 'marks'))) as string[];

@@ -1,6 +1,6 @@
 /**
- * Invitations, and the request by which a computer joins a gateway. The command sends it, the gateway replies with the device's id.
- * The private key signs it and stays where it is.
+ * Defines invitations, and the request with which a computer joins a gateway. The gateway replies with the device's id.
+ * The device's private key signs the request, and never leaves the device.
  */
 
 import { createHash, type X509Certificate } from 'node:crypto';
@@ -16,7 +16,7 @@ export function lettersOf(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => CODE_LETTERS[byte % CODE_LETTERS.length]).join('');
 }
 
-/** 80 bits of the hash of an authority's key. By them a computer knows the gateway that invited it. */
+/** Returns 80 bits of the hash of an authority's key, by which a computer recognises the gateway that invited it. */
 export function authorityFingerprint({ publicKey }: X509Certificate): string {
   const key = publicKey.export({ format: 'der', type: 'spki' });
   return lettersOf(createHash('sha256').update(key).digest().subarray(0, FINGERPRINT_LENGTH));
@@ -30,7 +30,7 @@ export function readInvitation(typed: string): { readonly code: string; readonly
   return { code: letters.slice(0, CODE_LENGTH), fingerprint: letters.slice(CODE_LENGTH) };
 }
 
-/** The route. Anybody may send a POST there, so the invitation decides. */
+/** The route for pairing. Anybody may POST there, so the invitation is the only credential. */
 export const PAIR_PATH = '/v1/pair';
 
 export interface PairRequest {
@@ -55,7 +55,7 @@ export interface PairAnswer {
 
 /**
  * What the key signs. `gatewayHost` is the dialled hostname, so a lying gateway cannot use the request at another one.
- * The first word keeps the signature from being one of a hello.
+ * The prefix keeps the signature from being valid for a hello.
  */
 export function pairingText(code: string, ts: string, gatewayHost: string): string {
   return `reelhost-pair-v1|${code}|${ts}|${gatewayHost}`;

@@ -1,6 +1,6 @@
 /**
- * The entries of an input's value, if that is an array. A command line gives only strings, so the JSON of an array counts
- * too, but only that of an array of strings: `[2024]` and `[draft] notes` stay names.
+ * Returns the entries of an input's value, if that is an array. The JSON of an array of strings counts too, because a
+ * command line gives only strings. `[2024]` and `[draft] notes` stay names.
  */
 export function pathArrayOf(value: unknown): unknown[] | undefined {
   if (Array.isArray(value)) return value;

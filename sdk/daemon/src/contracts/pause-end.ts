@@ -1,6 +1,6 @@
 /**
- * When a timed pause ends, whatever happens to the wall clock. It ends at the earlier of two times: `until`, and an uptime.
- * The broker then records the end, so that not even a reboot with an earlier clock revives the pause.
+ * Decides when a timed pause ends, whatever happens to the wall clock. It ends at the earlier of two times: `until`,
+ * and an uptime. The broker then records the end, so that not even a reboot with an earlier clock revives the pause.
  * Under WSL 2 the uptime misses a sleep, so a pause ends late there if the clock is set back and the host then sleeps.
  */
 import { readFileSync } from 'node:fs';
@@ -15,7 +15,10 @@ const MINUTE_MS = 60_000;
 export interface PauseEnd {
   /** RFC 3339. */
   readonly until: string;
-  /** The host's uptime at the end. A later boot reaches it only after the pause's length, too. Since 0.5.0. */
+  /**
+   * The host's uptime at the end of the pause. After a reboot it takes at least the pause's length to reach. Since
+   * 0.5.0.
+   */
   readonly untilUptimeSec?: number;
 }
 
@@ -27,12 +30,12 @@ export function pauseEndIn(ms: number): PauseEnd {
   return { until: new Date(Date.now() + ms).toISOString(), untilUptimeSec: Math.ceil(uptime() + ms / 1_000) };
 }
 
-/** The end on today's wall clock, or null if the pause is over. */
+/** Returns the end of the pause on the current wall clock, or null if the pause is over. */
 export function remainingUntil(stateDir: string, pause: TimedPause, wallMs: number): string | null {
   const { until, untilUptimeSec = Number.POSITIVE_INFINITY } = pause;
   const leftMs = (untilUptimeSec - uptime()) * 1_000;
   if (Date.parse(until) <= wallMs || leftMs <= 0 || isRecorded(stateDir, pause)) return null;
-  // Whole minutes, so that the answer does not change with each read.
+  // Round to whole minutes, so that the result does not change with each read.
   const latest = Math.ceil((wallMs + leftMs) / MINUTE_MS) * MINUTE_MS;
   return Date.parse(until) > latest + MINUTE_MS ? new Date(latest).toISOString() : until;
 }

@@ -13,7 +13,7 @@ import { flushTree } from '../fs/program-output.js';
 import { type TreeBounds, type TreeEntry, walkTree } from '../fs/tree-walk.js';
 import { pinFolderOf } from './state-dir.js';
 
-/** Deeper than any path that an op can name. */
+/** A depth limit for walks, which exceeds that of any path that an op can name. */
 export const MAX_DEPTH = 512;
 const PIN_NAME = /^[0-9a-f]{24}$/;
 
@@ -80,7 +80,7 @@ export async function releaseUnusedPins(root: string, maxFiles: number): Promise
   const unused = new Set((await readdir(folder)).map((name) => join(folder, name)));
   const overflow = await walkSession(root, bounds, (_entry, pin) => void (pin && unused.delete(pin.path)));
   if (overflow !== undefined || unused.size === 0) return;
-  // Otherwise a power cut could bring back a link without its pin.
+  // Flush the folders first, or a power cut could bring back a link without its pin.
   await flushTree(root, bounds, (stats) => stats.isDirectory());
   for (const path of unused) await rm(path, { force: true });
 }

@@ -1,6 +1,7 @@
 /**
- * The time against which old data is removed. A removal cannot be undone, so this clock follows a step forward of the wall
- * clock only after that has gone on for an hour. A file carries it over restarts, for a host that starts with a wrong clock.
+ * Provides the time against which old data is removed. A removal cannot be undone, so this clock follows a forward step
+ * of the wall clock only after the new time has lasted for an hour. A file keeps the readings across restarts, in case
+ * a host starts with a wrong clock.
  */
 import { readFileSync } from 'node:fs';
 import { writeWhole } from '../fs/whole-file.js';
@@ -16,7 +17,7 @@ export class RetentionClock {
     this.#readings = readingsIn(file);
   }
 
-  /** UTC ms. It equals `wallMs` while that runs evenly, and is never later. */
+  /** Returns the time in Unix milliseconds. It equals `wallMs` while the wall clock runs evenly, and is never later. */
   now(wallMs: number = Date.now()): number {
     const [earlier, later] = this.#readings;
     if (wallMs >= later + SETTLE_MS) this.#record(later, wallMs);

@@ -1,6 +1,6 @@
 /**
- * How a sender joins a gateway. The sender makes its own token and hands over only the hash, so a request whose reply was
- * lost can be repeated, and the gateway has no secret to keep.
+ * Defines how a sender joins a gateway. The sender makes its own token and hands over only the hash, so a request whose
+ * reply was lost can be repeated, and the gateway has no secret to keep.
  */
 import { hash, randomBytes } from 'node:crypto';
 

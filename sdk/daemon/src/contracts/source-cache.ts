@@ -1,10 +1,10 @@
 /**
- * The folder in which executors keep staged objects, as all processes of a host see it: its size, and what goes when.
+ * Measures the folder in which a host's executors cache staged objects, and decides which entries to evict.
  *
- * It has no index and no lock. An entry is one file, and its modification time is its last use. Its content may be in a
- * second file, which sessions pin with hard links. Any process may remove any file at any time: a pin keeps its content,
- * a reader keeps its open file or notices that it was cut, and a writer notices the removal.
- * Evictions are synchronous, so that no check of the free space in this process overtakes one.
+ * The folder has no index and no lock. An entry is one file, and its modification time is its last use. Its content may
+ * be in a second file, which sessions pin with hard links. Any process may remove any file at any time: a pin keeps its
+ * content, a reader keeps its open file or notices that it was cut, and a writer notices the removal. Evictions are
+ * synchronous, so that no check of the free space in this process overtakes one.
  */
 import {
   accessSync,
@@ -24,24 +24,30 @@ import { diskSpaceSync, settleDisk } from '../platform/disk-space.js';
 import { type BridgeStatusFile, readHostFile } from './host-files.js';
 
 const DEFAULT_SOURCE_CACHE_BYTES = 10 * 1024 ** 3;
-/** Ends the name of an entry that is being written. */
+/** The suffix of an entry that is being written. */
 export const UNFINISHED_SOURCE = '.part';
-/** Ends the name of an entry's content file. No dot: 0.3.0 would take it for an entry, and truncate it under a pin. */
+/**
+ * The suffix of an entry's content file. It has no dot, or 0.3.0 would treat the file as an entry and truncate it under
+ * a pin.
+ */
 export const SOURCE_CONTENT = '-content';
 /** An unfinished entry that has not grown for this long may be taken over. */
 export const STALLED_SOURCE_MS = 5_000;
 
-/** No transfer lives this long without a byte. */
+/** An unfinished entry that has not grown for this long is abandoned, because no transfer survives such a stall. */
 const ABANDONED_MS = 10 * 60_000;
 /** A listing reads every entry. Small entries are limited by number, so that they cannot evict the large ones. */
 const MAX_SMALL_ENTRIES = 1_000;
 const SMALL_BYTES = 1024 ** 2;
 /**
- * A large folder is listed again once it has grown by this part, so the cost of a new entry does not depend on its size.
- * Each further executor that fills the cache at the same time can therefore exceed the limit by this part.
+ * A large folder is listed again once it has grown by this share, so the cost of a new entry does not depend on the
+ * folder's size. Each further executor that fills the cache at the same time can therefore exceed the limit by this
+ * share.
  */
 const GROWTH_PER_LISTING = 0.01;
-/** What programs can write between two looks at the disk. A small disk keeps an eighth of its size. */
+/**
+ * The headroom for what programs can write between two checks of the disk. A small disk keeps an eighth of its size.
+ */
 const MAX_HEADROOM_BYTES = 2 * 1024 ** 3;
 
 interface Entry {
@@ -58,7 +64,7 @@ interface Entry {
 /** Only `empty` throws. A folder that is missing or cannot be read counts as empty. */
 export class SourceCacheFolder {
   readonly path: string;
-  /** Set from an eviction until the file system reports its space, which it then does to all processes. */
+  /** Pending from an eviction until the file system reports the freed space, which all processes then see. */
   #settling: Promise<void> | undefined;
   #laggingBytes = 0;
   #isExhausted = false;
@@ -106,13 +112,13 @@ export class SourceCacheFolder {
     return freeableOf(this.#entries());
   }
 
-  /** The space that it can give back on the disk of `folder`, which may be a mount that hangs. */
+  /** The space that evictions can free on the disk of `folder`, which may be a hung mount. */
   async bytesOnDiskOf(folder: string): Promise<number> {
     const stats = await stat(folder).catch(() => undefined);
     return stats === undefined ? 0 : this.#bytesOnDevice(() => stats.dev);
   }
 
-  /** The same for the disk of the state directory. */
+  /** The space that evictions can free on the disk of the state directory. */
   bytesOnStateDisk(): number {
     return this.#bytesOnDevice(() => statSync(this.stateDir).dev);
   }
@@ -130,7 +136,10 @@ export class SourceCacheFolder {
     return this.#trim(this.#entries(), limitBytes, 0) >= 0;
   }
 
-  /** Like {@link trim}, for an unfinished entry that has just got the length `bytes`. It also makes room for the next ones. */
+  /**
+   * Like {@link trim}, for an unfinished entry that has just got the length `bytes`. It also frees space for the next
+   * entries.
+   */
   admit(limitBytes: number, bytes: number): boolean {
     const left = this.#allowance;
     if (left.limitBytes === limitBytes && left.entries > 0 && left.bytes >= bytes) {
@@ -140,9 +149,9 @@ export class SourceCacheFolder {
     const entries = this.#entries();
     const coming = Math.floor(entries.length * GROWTH_PER_LISTING);
     const comingBytes = coming === 0 ? 0 : limitBytes * GROWTH_PER_LISTING;
-    const roomBytes = this.#trim(entries, limitBytes, comingBytes);
-    this.#allowance = { limitBytes, entries: coming, bytes: Math.min(comingBytes, roomBytes) };
-    return roomBytes >= 0;
+    const remainingBytes = this.#trim(entries, limitBytes, comingBytes);
+    this.#allowance = { limitBytes, entries: coming, bytes: Math.min(comingBytes, remainingBytes) };
+    return remainingBytes >= 0;
   }
 
   /** Tries to leave `spareBytes` of the limit free. @returns what is free, which is negative if the limit is exceeded */
@@ -169,15 +178,16 @@ export class SourceCacheFolder {
   }
 
   /**
-   * Evicts until `comingBytes` can be written with `reserveBytes` and the headroom left. Nothing goes for bytes that
-   * would not fit anyway.
+   * Evicts until `comingBytes` can be written with `reserveBytes` and the headroom left. Nothing is evicted for bytes
+   * that would not fit anyway.
    * @returns the bytes evicted that the file system does not report as free yet; XFS and Btrfs take a moment
    */
   giveWay(reserveBytes: number, comingBytes = 0): number {
     this.#isExhausted = false;
     const disk = this.#disk();
     if (disk === undefined || disk.freeBytes >= reserveBytes + disk.headroomBytes + comingBytes) return 0;
-    // The same shortfall would be evicted twice. But a fast writer must not reach the reserve meanwhile.
+    // While an eviction is settling, do not evict for the same shortfall again, unless a fast writer is nearing the
+    // reserve.
     if (this.#settling !== undefined && disk.freeBytes >= reserveBytes + disk.headroomBytes / 2) {
       return this.#laggingBytes;
     }
@@ -202,7 +212,7 @@ export class SourceCacheFolder {
   /** Like {@link giveWay}, but resolves only when the file system reports the space, or nothing is left to evict. */
   async makeRoom(reserveBytes: number, comingBytes: number): Promise<void> {
     const isShort = (): boolean => (this.#disk()?.freeBytes ?? Number.POSITIVE_INFINITY) < reserveBytes + comingBytes;
-    // An entry frees nothing while a session has a reflink of it.
+    // Repeat the eviction, because an entry frees nothing while a session has a reflink of it.
     while (this.giveWay(reserveBytes, comingBytes) > 0 && isShort()) await this.#settling;
   }
 
@@ -243,11 +253,11 @@ export class SourceCacheFolder {
     }
   }
 
-  /** In the order of eviction: stalled downloads, then the least recently used. */
+  /** Lists the entries in the order of eviction: stalled downloads, then the least recently used. */
   #entries(): Entry[] {
     try {
       const now = Date.now();
-      // The folder may be a link or a mount point. Files of others are never removed.
+      // List only our own names, so that other files are never removed. The folder may be a link or a mount point.
       const names = new Set(readdirSync(this.path).filter((name) => /^[0-9a-f]{64}(?:$|\.|-content$)/.test(name)));
       return [...names]
         .filter((name) => !name.endsWith(SOURCE_CONTENT) || !names.has(name.slice(0, -SOURCE_CONTENT.length)))
@@ -294,9 +304,12 @@ function isRunning(entry: Entry): boolean {
   return entry.isUnfinished && !isStalled(entry);
 }
 
-/** `fromReaders` frees the space at once. A job that is copying the entry then downloads the object. */
+/**
+ * Removes an entry. `fromReaders` frees the space at once, and a job that is copying the entry then downloads the
+ * object.
+ */
 function evict({ paths, isUnfinished }: Entry, { fromReaders = false } = {}): boolean {
-  // An open file keeps its space, and a writer may be waiting for the network.
+  // Truncate unfinished entries, because an open file keeps its space, and its writer may be waiting for the network.
   return paths.every((path) => removeFile(path, isUnfinished || fromReaders));
 }
 
@@ -305,7 +318,8 @@ function removeFile(path: string, truncates: boolean): boolean {
   try {
     if (truncates) file = openSync(path, constants.O_WRONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
     rmSync(path, { force: true });
-    // A session may have pinned it since the listing. Without a name it cannot be pinned any more.
+    // Check for links, because a session may have pinned the file since the listing. Without a name it cannot be pinned
+    // any more.
     if (file !== undefined && fstatSync(file).nlink === 0) ftruncateSync(file);
     return true;
   } catch (error) {

@@ -1,4 +1,4 @@
-/** Where a broker keeps the files that travel beside its socket. */
+/** Locates the broker's state directory, and the folders of pins. */
 
 import { dirname } from 'node:path';
 
@@ -9,7 +9,7 @@ export function stateDirOf(terms: { readonly sessionsDir?: string | undefined } 
   return terms?.sessionsDir === undefined ? undefined : dirname(terms.sessionsDir);
 }
 
-/** Ends the name of a folder of pins. No session id contains a plus sign. */
+/** The suffix of a folder of pins. No session id contains a plus sign. */
 export const PIN_FOLDER_SUFFIX = '+pins';
 
 /** The folder beside a session in which it pins cached sources. It is removed with the session. */

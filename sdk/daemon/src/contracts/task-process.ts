@@ -1,12 +1,14 @@
-/** The messages between `reelhost up` and the one process that serves all of its tasks, over Node's IPC channel. */
+/**
+ * Defines the messages between `reelhost up` and the one process that serves all of its tasks, over Node's IPC channel.
+ */
 
-/** The flag of `reelhost executor command` that makes it this process. */
+/** The flag that makes `reelhost executor command` run as the shared process. */
 export const SHARED_FLAG = '--shared';
 
 /** The values of a task's `stop_signal`. */
 export const TASK_STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;
 
-/** What a task would have as a process of its own. */
+/** Starts a task, with the arguments, environment and folder that it would have as a process of its own. */
 export interface TaskStart {
   readonly type: 'start';
   readonly part: string;

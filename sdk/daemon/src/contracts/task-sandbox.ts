@@ -1,4 +1,7 @@
-/** The sandbox of a `[[task]]`, as `up` passes it on, and the paths that it may never show. docs/reference/task-sandbox.md */
+/**
+ * Defines the sandbox of a `[[task]]`, as `up` passes it on, and the paths that it may never show. See
+ * docs/reference/task-sandbox.md.
+ */
 
 /**
  * `up` passes `secrets` in this variable, as a JSON array. A `token_file` among them may be the token itself, pasted by
@@ -12,7 +15,7 @@ export interface TaskSandbox {
   readonly read: readonly string[];
   /** The names of the variables that the configuration gives to the task. */
   readonly variables: readonly string[];
-  /** Where the host keeps its own things. */
+  /** The host's own paths, which the sandbox hides. */
   readonly places: HostPlaces;
   /** Files with keys and tokens, and their folders. They stay hidden inside a folder that is shown. */
   readonly secrets: readonly string[];
@@ -39,10 +42,11 @@ export function isKernelPath(path: string): boolean {
 export function grantProblem(path: string, { home, ...own }: HostPlaces): string | undefined {
   const fix = 'name only the folder that the program needs';
   if (isWithin(home, path)) return `${path} contains the home folder, which a sandbox hides; ${fix}`;
-  for (const [what, place] of Object.entries(own)) {
-    if (place === undefined) continue;
-    if (isWithin(place, path)) return `${path} contains reelhost's ${what} (${place}), which a sandbox hides; ${fix}`;
-    if (isWithin(path, place)) return `${path} is a part of reelhost's ${what}, which a sandbox hides; ${fix}`;
+  for (const [what, ownPath] of Object.entries(own)) {
+    if (ownPath === undefined) continue;
+    if (isWithin(ownPath, path))
+      return `${path} contains reelhost's ${what} (${ownPath}), which a sandbox hides; ${fix}`;
+    if (isWithin(path, ownPath)) return `${path} is a part of reelhost's ${what}, which a sandbox hides; ${fix}`;
   }
   return isKernelPath(path) ? `${path} belongs to the host's processes or devices, which a sandbox hides` : undefined;
 }

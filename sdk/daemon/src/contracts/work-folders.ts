@@ -12,7 +12,7 @@ import { isOtherPidNamespace, pidNamespace } from '../platform/pid-namespace.js'
 import { hasProcessEnded, processMark } from '../platform/processes.js';
 
 const WORK = 'work';
-/** An older temporary file was left by a crash. */
+/** A temporary file that is older than this was left by a crash. */
 const WRITE_WITHIN_MS = 60_000;
 /**
  * How long a folder is remembered whose parent is missing, because its disk may be mounted again. A folder that lay
@@ -31,7 +31,9 @@ export interface WorkFolder {
   readonly isAbandoned?: boolean;
 }
 
-/** Notes the folder before it is made, so that it is found after a crash. Call the result when it is removed. */
+/**
+ * Notes the folder before it is made, so that it is found after a crash. Call the returned function after removing it.
+ */
 export function noteWorkFolder(stateDir: string, jobId: string, folder: string): () => void {
   makePrivateFolder(join(stateDir, WORK));
   const file = join(stateDir, WORK, jobId);
@@ -70,7 +72,7 @@ export async function sweepWorkFolders(stateDir: string): Promise<void> {
     // Its job may have started again meanwhile.
     if (mayBeInUse(readWorkFolder(note) ?? work)) continue;
     if (!existsSync(dirname(work.folder)) && ageMs(note) < ABSENT_DISK_MS) continue;
-    // Its disk may be read-only.
+    // Ignore a failure, because the folder's disk may be read-only.
     if (existsSync(work.folder)) await removeTree(work.folder).catch(() => undefined);
     if (!existsSync(work.folder)) dropNote(note, work.folder);
   }
@@ -85,7 +87,10 @@ function mayBeInUse({ pid, mark, boot, pidNamespace: namespace, isAbandoned }: W
   return !isEarlierBoot(boot) && (isOtherPidNamespace(namespace) || !hasProcessEnded(pid, mark));
 }
 
-/** The folder may be on another disk. If only the note's removal survived a power cut, the folder would stay. */
+/**
+ * Flushes the folder's removal before it removes the note. The folder may be on another disk, and would stay if only
+ * the note's removal survived a power cut.
+ */
 function dropNote(note: string, folder: string): void {
   if (existsSync(dirname(folder))) flushFolderSync(dirname(folder));
   rmSync(note, { force: true });

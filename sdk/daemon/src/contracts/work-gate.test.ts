@@ -48,7 +48,7 @@ it('only a pause with `now` stops running work at the request of the owner', () 
   expect(isPausedNow(readGate(dir))).toBe(false);
 });
 
-it('the rules of a guest count while their process lives, and after the pause of the owner', () => {
+it('guest rules apply only while their process lives, and a pause of the owner takes precedence', () => {
   expect(readGate(dir)).toEqual(OPEN_GATE);
   write('guest.status.json', JSON.stringify(guest(process.pid, 'pause')));
   expect(readGate(dir)).toMatchObject({ isOpen: false, code: 'on_battery', holdsRunning: true });
@@ -67,7 +67,7 @@ it.each([
   [{ paused: true, now: true }, 'finish', true, true],
   [{ paused: false }, 'pause', true, false],
   [{ paused: false }, 'finish', false, false],
-])('%j and a rule with %s add up, and a stopping host holds nothing', (owner, runningWork, holds, isNow) => {
+])('%j and a rule with %s are combined, and a stopping host suspends nothing', (owner, runningWork, holds, isNow) => {
   const seen = () => [readGate(dir).isOpen, readGate(dir).holdsRunning, isPausedNow(readGate(dir))];
   const up = { pid: process.pid, mark: processMark(process.pid), stopping: true };
   write('bridge.control.json', pause(owner));

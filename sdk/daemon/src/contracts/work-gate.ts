@@ -1,11 +1,12 @@
 /**
- * May this host work now, and why not? Everything that takes or runs work asks here: the bridge, the executors and the
- * commands.
+ * Decides whether this host may work now, and if not, why. The bridge, the executors and the commands all use this
+ * gate.
  *
- * Two sources add up. `bridge.control.json` is the owner's own pause, and it survives a restart. `guest.status.json` is
- * what `reelhost up` concludes from the `[guest]` rules; it counts only while that process lives. New work is closed if
- * either closes it. Running work is held if either holds it, unless `up.status.json` says that the host is stopping.
- * An unreadable file changes nothing. A gateway's operator is a third source, which that gateway enforces.
+ * Two sources are combined. `bridge.control.json` is the owner's own pause, and it survives a restart.
+ * `guest.status.json` is what `reelhost up` concludes from the `[guest]` rules; it counts only while that process
+ * lives. New work is refused if either source closes the gate. Running work is suspended if either requires that,
+ * unless `up.status.json` says that the host is stopping. An unreadable file changes nothing. A gateway's operator is a
+ * third source, which that gateway enforces.
  */
 
 import { type FSWatcher, watch } from 'node:fs';
@@ -20,14 +21,17 @@ const BUSY_MS = 250;
 /** Timers stand still while the computer sleeps, so one long timer would end a pause too late. */
 const RECHECK_MS = 10_000;
 
-/** The answer. All but `isOpen` means something only while the gate is closed. */
+/** Whether the host may work. The fields besides `isOpen` matter only while the gate is closed. */
 export interface WorkGate {
   readonly isOpen: boolean;
-  /** `owner`: somebody has paused it by hand. `note` and `until` are then theirs, even if a rule closes it too. */
+  /**
+   * What closes the gate. With `owner`, the owner has paused the host, and `note` and `until` describe that pause even
+   * if a rule applies too.
+   */
   readonly code: 'owner' | GuestCode | null;
   /** The note of the owner, or the reason as a part of a sentence. */
   readonly note: string | null;
-  /** When it opens by itself, if that is known; RFC 3339. */
+  /** When the gate opens by itself, if that is known; RFC 3339. */
   readonly until: string | null;
   /** Running programs are suspended until the host may work again. Otherwise they finish. */
   readonly holdsRunning: boolean;
@@ -39,7 +43,9 @@ export interface WorkGate {
 
 export const OPEN_GATE: WorkGate = { isOpen: true, code: null, note: null, until: null, holdsRunning: false };
 
-/** Reads the text of the owner's file. Null: it is none. A pause whose end has passed does not count. */
+/**
+ * Parses the owner's pause file, and returns null if the text is invalid. A pause whose end has passed does not count.
+ */
 export function readPause(text: string, wallMs: number): WorkGate | null {
   const value = objectIn(text);
   if (value === null || typeof value['paused'] !== 'boolean') return null;
@@ -84,7 +90,7 @@ function withGuestRules(pause: WorkGate, guest: GuestStatusFile | null): WorkGat
   return holdsRunning && !pause.holdsRunning ? { ...pause, holdsRunning, heldBy: code } : pause;
 }
 
-/** A file that an ended `up` has left behind says nothing. */
+/** Whether `up` is stopping. A status file that an ended `up` has left behind is ignored. */
 function isHostStopping(stateDir: string): boolean {
   const { stopping, pid, mark, boot } = objectIn(textOf(stateDir, 'upStatus') ?? '') ?? {};
   if (stopping !== true || typeof pid !== 'number') return false;
@@ -167,7 +173,7 @@ export function watchGateFiles(stateDir: () => string | undefined, read: (folder
   function check(): void {
     const folder = stateDir();
     if (folder === undefined) return checkIn(POLL_MS);
-    // Before the read, so that no write is missed.
+    // Start watching before the read, so that no write is missed.
     watcher ??= watchFolder(folder, onEvent);
     const gate = read(folder);
     checkIn(watcher === undefined ? POLL_MS : recheckMs(gate));
@@ -180,7 +186,10 @@ export function watchGateFiles(stateDir: () => string | undefined, read: (folder
   };
 }
 
-/** Undefined if the folder or inotify is missing. The events of other systems can be late or lost. */
+/**
+ * Watches a folder with inotify. Returns undefined if the folder or inotify is missing, and outside Linux, where events
+ * can be late or lost.
+ */
 function watchFolder(folder: string, onEvent: (name: string | null) => void): FSWatcher | undefined {
   if (process.platform !== 'linux') return undefined;
   try {
@@ -190,7 +199,10 @@ function watchFolder(folder: string, onEvent: (name: string | null) => void): FS
   }
 }
 
-/** A gate opens without a write when a pause expires, or when the process of the `[guest]` rules dies. */
+/**
+ * Returns when to check the gate again, because it opens without a write when a pause expires, or when the process of
+ * the `[guest]` rules dies.
+ */
 function recheckMs({ isOpen, code, until, heldBy }: WorkGate): number | null {
   if (isOpen || (code === 'owner' && until === null && heldBy === undefined)) return null;
   const leftMs = Date.parse(until ?? '') - Date.now();

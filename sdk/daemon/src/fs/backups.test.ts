@@ -21,7 +21,7 @@ describe.each(['with', 'without'])('on a disk %s hard links', (links) => {
     return () => fs.rmSync(dir, { recursive: true });
   });
 
-  test('a file gets the number after the highest', async () => {
+  test('a backup gets the number after the highest existing one', async () => {
     for (const name of ['a', 'a.~2~', 'a.~10~', 'ab.~30~']) fs.writeFileSync(at(name), name, { mode: 0o400 });
     fs.utimesSync(at('a'), 1, 1);
     expect(await keepBackups([at('a')])).toEqual([at('a.~11~')]);

@@ -15,7 +15,7 @@ interface Listing {
 }
 
 const SUFFIX = /\.~([1-9]\d{0,14})~$/;
-/** Leaves room for the suffix within the 255 bytes of a name. */
+/** The longest stem that leaves space for the suffix within the 255 bytes of a name. */
 export const MAX_BACKUP_STEM_BYTES = 246;
 const MAX_NAMES_SHOWN = 5;
 /** After these errors, a rename has changed nothing. */
@@ -30,19 +30,19 @@ export function nameBeforeBackup(name: string): string {
   return name.replace(SUFFIX, '');
 }
 
-/** 0 for a name that is not a backup's. */
+/** Returns a backup's number, or 0 for any other name. */
 export function backupNumber(name: string): number {
   return Number(SUFFIX.exec(name)?.[1] ?? 0);
 }
 
-/** As much of a name as leaves room for a backup's number. */
+/** Shortens a name so that a backup's number fits after it. */
 export function backupStem(name: string): string {
   const { read } = new TextEncoder().encodeInto(name, new Uint8Array(MAX_BACKUP_STEM_BYTES));
   return name.slice(0, read);
 }
 
 /**
- * No byte is copied, so the caller must rename other files over the originals at once.
+ * Makes a backup of each path. No byte is copied, so the caller must rename other files over the originals at once.
  * @param stems for each path, the start of its name that the user chose. The program has added the rest
  * @param hidesAll whether the caller knows that a pattern may meet the backups, whatever their names are
  * @returns the path of each backup @throws the error of the file system
@@ -77,7 +77,10 @@ export function keptResultsText(backups: readonly string[]): string {
   return `unless the watch has --no-backup or backup = false, the result of an earlier file of this name is kept as ${names}${more}`;
 }
 
-/** In a folder that cannot be listed, the first free number has to do. */
+/**
+ * Lists a folder's names and latest backups. A folder that cannot be listed counts as empty, so its backups get the
+ * first free number.
+ */
 async function listingOf(folder: string): Promise<Listing> {
   const names = (await fs.readdir(folder).catch(throwIfDiskError)) ?? [];
   const highest = new Map<string, number>();

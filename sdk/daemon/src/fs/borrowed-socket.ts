@@ -1,6 +1,7 @@
 /**
- * After a logout, a host also listens where discovery then leads. It only borrows that path: a broker that has no other
- * one takes it over. A file beside the socket tells it from the socket of a Tay server. docs/adr/0028-a-lasting-socket.md
+ * Marks a socket as borrowed. After a logout, a host also listens at the path to which discovery then leads. It only
+ * borrows that path, and a broker that has no other path takes it over. A marker file beside the socket distinguishes
+ * it from a Tay server's socket. See docs/adr/0028-a-lasting-socket.md.
  */
 import { lstatSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { OWNER_SOCKET_SUFFIX } from '@reelhost/protocol/internal';
@@ -9,7 +10,7 @@ export function markSocketBorrowed(socket: string): void {
   writeFileSync(`${socket}.borrowed`, identityOf(socket), { mode: 0o600 });
 }
 
-/** False for another user's socket. */
+/** Whether the socket has a matching marker. It is false for another user's socket. */
 export function isSocketBorrowed(socket: string): boolean {
   try {
     return readFileSync(`${socket}.borrowed`, 'utf8') === identityOf(socket);
@@ -21,10 +22,10 @@ export function isSocketBorrowed(socket: string): boolean {
 /** Frees the path if it is borrowed. The other host keeps its open connections. */
 export function reclaimSocket(socket: string): void {
   if (!isSocketBorrowed(socket)) return;
-  // A host borrows no path that has a lock file.
+  // Create the lock file first, because a host borrows no path that has one.
   writeFileSync(`${socket}.lock`, '', { flag: 'a', mode: 0o600 });
-  // The mark goes last, so that a command which waits for the new host never connects to the other one.
-  for (const ending of [OWNER_SOCKET_SUFFIX, '', '.borrowed']) rmSync(socket + ending, { force: true });
+  // Remove the marker last, so that a command which waits for the new host never connects to the other one.
+  for (const suffix of [OWNER_SOCKET_SUFFIX, '', '.borrowed']) rmSync(socket + suffix, { force: true });
 }
 
 function identityOf(socket: string): string {

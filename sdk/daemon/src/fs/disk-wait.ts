@@ -11,8 +11,9 @@ import { systemPath } from '../platform/system-folders.js';
 const SILENT_DISK_MS = 2_000;
 
 /**
- * The kernel answers a lookup from its cache for a while after a hang has begun, but never `statfs`. That call goes to
- * the nearest folder or link of each path. Their number is capped, because a list may name thousands.
+ * A script that touches the disks of its arguments. The kernel answers a lookup from its cache for a while after a hang
+ * has begun, but never `statfs`. That call goes to the nearest folder or link of each path. The number of paths is
+ * capped, because a list may name thousands.
  */
 const TOUCH = `
 last= count=0
@@ -24,11 +25,15 @@ for path do
 done
 exec stat -f -- "$@" >/dev/null 2>&1`;
 
-/** By folder. A process that waits for a mount may survive SIGKILL, so no folder gets a second one. */
+/**
+ * The running probes, by folder. A process that waits for a mount may survive SIGKILL, so no folder gets a second
+ * probe.
+ */
 const probes = new Map<string, { readonly child: ChildProcess; readonly answer: Promise<boolean> }>();
 
 /**
- * Waits without a limit, because a disk may be spinning up. If no shell can start, it does not wait.
+ * Waits until the disks of `paths` respond. There is no time limit, because a disk may be spinning up. If no shell can
+ * start, it does not wait.
  * @param paths absolute; they need not exist @throws the reason of `signal`
  */
 export async function waitForDisks(

@@ -1,4 +1,4 @@
-/** New folders and appended lines that survive a power cut. Whole files are written by whole-file.ts. */
+/** Creates folders and appends lines so that they survive a power cut. whole-file.ts writes whole files. */
 import { appendFileSync, existsSync, mkdirSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { flushFolderSync } from '../platform/flush.js';
@@ -17,7 +17,10 @@ export function makeFolder(path: string): string | undefined {
   return first;
 }
 
-/** Flushes the names of the folders from `path` up to below `existing`. A flushed file is lost with its folder. */
+/**
+ * Flushes the names of the folders from `path` up to below `existing`, because even a flushed file is lost if its
+ * folder is.
+ */
 export function flushNewFolders(path: string, existing: string): void {
   for (let made = resolve(path); made.length > existing.length; made = dirname(made)) flushFolderSync(dirname(made));
 }

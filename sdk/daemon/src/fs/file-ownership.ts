@@ -24,8 +24,8 @@ export function withOwnedFile(
     const isLent = opened.uid === 0 && ownUser() !== 0;
     if (isSecret && (opened.mode & (isLent ? 0o007 : 0o077)) !== 0) {
       const mode = (opened.mode & 0o777).toString(8).padStart(4, '0');
-      const cure = `chmod ${isLent ? 640 : 600} ${shellWord(path)}`;
-      throw new Refusal('file_forbidden', `${path} can be read by other users (mode ${mode}): ${cure}`);
+      const hint = `chmod ${isLent ? 640 : 600} ${shellWord(path)}`;
+      throw new Refusal('file_forbidden', `${path} can be read by other users (mode ${mode}): ${hint}`);
     }
     return read(file);
   } finally {

@@ -97,7 +97,7 @@ test('an old file that cannot be put back stays, and the error names it', async 
   expect(error.message).toContain(`restore it from ${fs.readdirSync(dir).find(isSetAside)}`);
 });
 
-test('an old file that cannot be removed fails nothing', async () => {
+test('a replacement succeeds even if the old file cannot be removed', async () => {
   vi.spyOn(fs.promises, 'unlink').mockRejectedValue(errorOf('EIO'));
   await replace();
   expect(contents()).toEqual({ aside: 'old', out: 'new' });

@@ -10,7 +10,7 @@ import { basename, dirname, resolve } from 'node:path';
 import { isOnSmb } from '../platform/smb.js';
 import { throwIfDiskError } from './disk-errors.js';
 
-/** After a crash, a file of this name may be the only copy, so no sweep may remove it. */
+/** Matches an old file that was renamed aside. After a crash it may be the only copy, so no sweep may remove it. */
 const SET_ASIDE = /^\.reelhost-[0-9a-f]{12}\.old$/;
 /** The latest replacement in progress on SMB, by its target. */
 const inProgress = new Map<string, Promise<void>>();
@@ -23,7 +23,7 @@ export function isSetAside(name: string): boolean {
 /** Like `rename`, and as atomic except on SMB. It flushes nothing. @throws the error of the file system */
 export async function replaceFile(from: string, to: string): Promise<void> {
   if (!(await isOnSmb(dirname(to)))) return fs.rename(from, to);
-  // Two downloads that both found the name free would rename over each other's open files.
+  // Replace one at a time, or two downloads that both found the name free would rename over each other's open files.
   const target = resolve(to);
   const turn = Promise.allSettled([inProgress.get(target)]).then(() => replaceOnSmb(from, to));
   inProgress.set(target, turn);

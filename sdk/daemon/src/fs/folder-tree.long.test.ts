@@ -101,7 +101,7 @@ describe('removing a folder', () => {
     expect(readdirSync(root)).toEqual([]);
   });
 
-  it('is content with a folder that is not there', () => removeTree(join(base, 'missing')));
+  it('succeeds if the folder is missing', () => removeTree(join(base, 'missing')));
 });
 
 describe('walking a tree', () => {
@@ -124,7 +124,7 @@ describe('walking a tree', () => {
     expect(await walk(100, 2)).toBe('depth');
   });
 
-  it('looks into folders that were closed', () => {
+  it('enters folders whose permissions were removed', () => {
     mkdirSync(join(root, 'closed'));
     writeFileSync(join(root, 'closed/file'), 'x');
     chmodSync(join(root, 'closed'), 0);

@@ -1,11 +1,11 @@
-/** Walks and removes folders whose content a hostile program made. tree-walk.ts says how no link leads outside. */
+/** Walks and removes folders whose content a hostile program made. tree-walk.ts explains why no link leads outside. */
 import { randomUUID } from 'node:crypto';
 import { lstat, readdir, rename, rmdir, unlink } from 'node:fs/promises';
 import { type Folder, forEachName, isGone, openFolder } from './tree-walk.js';
 
 export { type TreeBounds, type TreeEntry, walkTree } from './tree-walk.js';
 
-/** A program that still runs may add files while its folder is removed. */
+/** How often a removal is tried, because a running program may add files to the folder meanwhile. */
 const PASSES = 3;
 
 /**

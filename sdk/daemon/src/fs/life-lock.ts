@@ -1,9 +1,9 @@
 /**
- * A lock that lasts as long as its process: a write lock of SQLite on an empty file. The kernel releases it however the
- * process dies, and keeps it while the process is stopped. So a slow holder is never taken for a dead one.
+ * Provides a lock that lasts as long as its process: a write lock of SQLite on an empty file. The kernel releases it
+ * however the process dies, and keeps it while the process is stopped. So a slow holder is never taken for a dead one.
  *
- * A file beside it names the holder and since when, for messages only. The folder may be open to other users: links are
- * not followed and their files not written.
+ * A file beside the lock names its holder and when it was taken, for messages only. The folder may be open to other
+ * users, so no link is followed and no file of theirs is written.
  */
 import { closeSync, constants, fstatSync, lstatSync, openSync, readSync, rmSync, writeSync } from 'node:fs';
 import { ownershipFault } from '@reelhost/protocol';
@@ -47,7 +47,10 @@ export class LifeLock {
     return inodeOf(this.path) === this.held.inode;
   }
 
-  /** Takes the lock again if its file was removed; true then. @throws LockedError when another process was faster */
+  /**
+   * Takes the lock again if its file was removed, and returns whether it did.
+   * @throws LockedError if another process was faster
+   */
   restore(): boolean {
     if (this.inPlace) return false;
     const { database } = this.held;
@@ -65,12 +68,12 @@ function hold(
   path: string,
   open: OpenLockDatabase,
 ): { readonly database: ReturnType<OpenLockDatabase>; readonly inode: number } {
-  // Closed before SQLite opens the file: closing it later would release the lock.
+  // `lockFile` closes the file before SQLite opens it, because closing it later would release the lock.
   const inode = lockFile(path);
   checkJournal(path);
   const database = open(path);
   try {
-    // Never committed, so SQLite writes nothing.
+    // The transaction is never committed, so SQLite writes nothing.
     database.exec('BEGIN IMMEDIATE');
   } catch (error) {
     database.close();
@@ -94,7 +97,7 @@ function lockFile(path: string): number {
   }
 }
 
-/** SQLite reads and writes a journal beside the lock. @throws Refusal when it is not ours */
+/** Checks the owner of the journal, which SQLite reads and writes beside the lock. @throws Refusal if it is not ours */
 function checkJournal(path: string): void {
   try {
     closeSync(openOurs(`${path}-journal`, O_RDONLY));
@@ -107,7 +110,7 @@ function checkJournal(path: string): void {
 function openOurs(path: string, flags: number): number {
   let file: number;
   try {
-    // A pipe with this name would block the process for ever.
+    // Open without blocking, because a pipe with this name would block the process for ever.
     file = openSync(path, flags | O_NOFOLLOW | O_NONBLOCK, 0o600);
   } catch (error) {
     const entry = lstatSync(path, { throwIfNoEntry: false });

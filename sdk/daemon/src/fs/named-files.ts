@@ -1,13 +1,14 @@
 /**
  * Flushes a program's files where no file system can be flushed as a whole: the `sync` of macOS does not wait. Only
- * what has changed is flushed or entered: a flush there also empties the drive's cache, and a word may name a whole disk.
+ * what has changed is flushed or entered: a flush there also empties the drive's cache, and a command's argument may
+ * name a whole disk.
  */
 import { constants, type Stats } from 'node:fs';
 import { lstat, open, readdir, realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ignoreNotFlushable } from '../platform/flush.js';
 
-/** In /dev/fd, the files of this process would appear. */
+/** Paths below /dev are skipped, because /dev/fd would show the files of this process. */
 const DEVICES = /^\/dev(?:\/|$)/;
 
 /**

@@ -12,16 +12,18 @@ const COUNTERS: readonly (readonly [place: RegExp, first: string, second: string
 ];
 
 /**
+ *
+ * Whether a name is that of one of several numbered parts.
  * @param stem the start of the name that the user chose, whose digits are no counter
  * @param neighbours the names in its folder
  */
 export function isNumberedPart(name: string, stem: string, neighbours: ReadonlySet<string>): boolean {
-  const ending = name.slice(stem.length);
-  if (EVIDENT_COUNTER.test(ending)) return true;
+  const suffix = name.slice(stem.length);
+  if (EVIDENT_COUNTER.test(suffix)) return true;
   return COUNTERS.some(([place, ...firstTwo]) =>
-    [...ending.matchAll(place)].some(({ index, 1: counter = '' }) =>
+    [...suffix.matchAll(place)].some(({ index, 1: counter = '' }) =>
       firstTwo.every((each) =>
-        neighbours.has(stem + ending.slice(0, index) + each + ending.slice(index + counter.length)),
+        neighbours.has(stem + suffix.slice(0, index) + each + suffix.slice(index + counter.length)),
       ),
     ),
   );

@@ -1,14 +1,12 @@
-/**
- * Files that decide what a process does, such as its configuration: only this user or root may be able to write them.
- */
+/** Reads files that control a process, such as its configuration. Only this user or root may be able to write them. */
 
 import { readFileSync } from 'node:fs';
 import { withOwnedFile } from './file-ownership.js';
 import { readOpenSettings } from './settings-file.js';
 
 /**
- * Reads a text file after a look at the opened file. A link is followed where it belongs to this user or root, as tools
- * that manage such files make them.
+ * Reads a text file after checking the owner and mode of the opened file. A link is followed if it belongs to this user
+ * or root, because tools that manage such files create links.
  * @throws Refusal, or the error of the file system
  */
 export function readOwnedFile(path: string): string {
@@ -16,8 +14,9 @@ export function readOwnedFile(path: string): string {
 }
 
 /**
- * The same for a key or a credential, which other users must not read either. Root may give it to a group of this user,
- * as Kubernetes does. @throws Refusal, also for a file over the size limit of settings
+ * Like {@link readOwnedFile}, for a key or a credential, which other users must not read either. Root may share it with
+ * a group of this user, as Kubernetes does.
+ * @throws Refusal, also for a file over the size limit of settings
  */
 export function readSecretFile(path: string): string {
   return withOwnedFile(path, { isSecret: true }, (file) => readOpenSettings(file, path));

@@ -10,7 +10,7 @@ import { makePrivateFolder, takeStateFolder } from './private-folder.js';
 const root = realpathSync(mkdtempSync(join(tmpdir(), 'rh-folder-')));
 afterAll(() => rmSync(root, { recursive: true }));
 
-test('makes all that is missing for the owner only, and leaves what is there', () => {
+test('creates missing folders for the owner only, and leaves existing ones unchanged', () => {
   const above = join(root, 'above');
   mkdirSync(above);
   chmodSync(above, 0o755);
@@ -23,7 +23,7 @@ test('makes all that is missing for the owner only, and leaves what is there', (
   expect(modes).toEqual([0o755, 0o700, 0o700]);
 });
 
-test('what is in the way is an error that names it', () => {
+test('a file in the way causes an error that names it', () => {
   writeFileSync(join(root, 'file'), '');
   symlinkSync(join(root, 'nowhere'), join(root, 'dangling'));
   expect(() => makePrivateFolder(join(root, 'file'))).toThrow(/EEXIST.*file/);
@@ -31,13 +31,13 @@ test('what is in the way is an error that names it', () => {
   expect(() => makePrivateFolder(join(root, 'dangling'))).toThrow(/EEXIST.*dangling/);
 });
 
-test.runIf(requires('linux'))('a file system that takes no folders is named at once', () => {
+test.runIf(requires('linux'))('fails at once on a file system that allows no new folders', () => {
   const said = "ENOENT: no folder can be made in /proc, mkdir '/proc/x'";
   expect(() => makePrivateFolder('/proc/x')).toThrow(said);
   expect(() => makePrivateFolder('/proc/x/y/z')).toThrow(said);
 });
 
-test('a state directory is closed to others when it is ours or nobody’s, and never when it is theirs', () => {
+test('a state directory is made private if it is empty or ours, but not if it holds only other files', () => {
   const folder = (name: string, mode: number, ...files: string[]): string => {
     const path = join(root, name);
     mkdirSync(path);

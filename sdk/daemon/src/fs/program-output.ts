@@ -9,16 +9,22 @@ import { throwIfDiskError } from './disk-errors.js';
 import { type TreeBounds, walkTree } from './folder-tree.js';
 import { flushNamedFiles } from './named-files.js';
 
-/** The kernel stamps files with a clock that lags by a tick, and some file systems round down to two seconds. */
+/** The kernel timestamps files with a clock that lags by a tick, and some file systems round down to two seconds. */
 const STAMP_LAG_MS = 50;
 const STAMP_ROUNDING_MS = 2_000;
-/** For a caller that does not know when the program started. macOS writes older data by itself, every 30 s. */
+/**
+ * How far back a change counts if the caller does not know when the program started. macOS writes older data by itself,
+ * every 30 s.
+ */
 const LATELY_MS = 60_000;
 
 /** Whether a file or folder has changed since {@link watchChanges}. */
 export type IsChanged = (stats: Stats) => boolean;
 
-/** Call it before the program starts. It errs towards "changed", also when the clock is set back. */
+/**
+ * Returns a test for changes from now on. Call it before the program starts. It errs towards "changed", also when the
+ * clock is set back.
+ */
 export function watchChanges(): IsChanged {
   const [wall, mono] = [Date.now(), performance.now()];
   return ({ ctimeMs }) => {

@@ -3,7 +3,7 @@ import { constants, type FileHandle, open } from 'node:fs/promises';
 
 const COMPARED_BYTES = 256 * 1024;
 
-/** A file that cannot be read counts as different. */
+/** Whether two files have the same content. A file that cannot be opened counts as different. */
 export async function haveSameBytes(first: string | Buffer, second: string | Buffer): Promise<boolean> {
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
   const [one, other] = await Promise.all([first, second].map((path) => open(path, flags).catch(() => undefined)));

@@ -20,12 +20,18 @@ export function readSettingsFile(path: string): string {
   }
 }
 
-/** The same for a file that only this user or root may be able to write. @throws Refusal `file_forbidden` too */
+/**
+ * Like {@link readSettingsFile}, for a file that only this user or root may be able to write.
+ * @throws Refusal `file_forbidden` too
+ */
 export function readOwnedSettings(path: string): string {
   return withOwnedFile(path, { isSecret: false }, (file) => readOpenSettings(file, path));
 }
 
-/** A pipe or a device has no size, so it is read up to the limit. @throws Refusal `file_too_large` */
+/**
+ * Reads an open file. A pipe or a device has no size, so it is read up to the limit.
+ * @throws Refusal `file_too_large`
+ */
 export function readOpenSettings(file: number, path: string): string {
   checkSettingsSize(path, fstatSync(file).size);
   const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
@@ -47,7 +53,7 @@ export function checkSettingsSize(path: string, bytes: number): void {
   throw new Refusal('file_too_large', `${problem}; name the right file`);
 }
 
-/** Why a read has failed, in a few words. They omit the path, which may be a token that was given by mistake. */
+/** Says briefly why a read has failed. The text omits the path, which may be a token that was given by mistake. */
 export function readFailureOf(error: unknown): string {
   const { code = 'unreadable' } = error as NodeJS.ErrnoException;
   return code === 'file_too_large' ? `it has ${TOO_LARGE}` : code;

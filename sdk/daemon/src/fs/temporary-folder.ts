@@ -1,19 +1,19 @@
-/** Private folders below a shared one such as `/tmp`, where another user can take a name first. */
+/** Finds private folders below a shared one such as `/tmp`, where another user can take a name first. */
 import { accessSync, constants, lstatSync, mkdirSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ownUser } from '@reelhost/protocol';
 
-/** Enough for the locks of sockets and the scratch files of executors. */
+/** The free space that the locks of sockets and the scratch files of executors need. */
 const NEEDED_BYTES = 1024 * 1024;
 
-/** The usual folder of the sockets that outlast a login. Tay's discovery ends there. */
+/** The usual folder of the persistent sockets, which outlast a login. It is the last path of Tay's discovery. */
 export function lastingSocketFolder(): string {
   return `/tmp/tay-${ownUser()}`;
 }
 
 /** Whether this user can put small files there. */
-export function hasRoom(folder: string): boolean {
+export function hasSpace(folder: string): boolean {
   try {
     accessSync(folder, constants.W_OK | constants.X_OK);
     const { blocks, bavail, bsize } = statfsSync(folder);
@@ -35,7 +35,7 @@ export function claimPrivateFolder(paths: readonly string[]): string | undefined
     try {
       mkdirSync(path, { mode: 0o700 });
     } catch {
-      // It is there already, or cannot be made. The check decides.
+      // The folder exists already, or cannot be made. `isPrivate` decides whether it is usable.
     }
     if (isPrivate(path)) return path;
   }

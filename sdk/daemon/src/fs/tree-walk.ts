@@ -11,7 +11,7 @@ import { chmod, type FileHandle, lstat, open, opendir } from 'node:fs/promises';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { throwIfDiskError } from './disk-errors.js';
 
-/** Linux: opens a folder without the right to read it. Node has no name for it. */
+/** Linux's flag that opens a folder without the right to read it. Node has no constant for it. */
 const O_PATH = 0o10000000;
 const HAS_HANDLE_PATHS = process.platform === 'linux' && existsSync('/proc/self/fd');
 const AT_ONCE = 32;
@@ -129,7 +129,7 @@ export interface TreeEntry {
   readonly stats: Stats;
 }
 
-/** Bounds of a walk: hostile trees end it early. */
+/** The limits at which a walk ends early, so that a hostile tree cannot prolong it. */
 export interface TreeBounds {
   readonly entries: number;
   readonly depth: number;

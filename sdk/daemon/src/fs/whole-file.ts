@@ -1,4 +1,6 @@
-/** The durable write. docs/reference/durability.md lists every file, and says which need no flush. */
+/**
+ * Writes a file atomically and durably. docs/reference/durability.md lists every file, and says which need no flush.
+ */
 import { linkSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { flushFolderSync } from '../platform/flush.js';
@@ -23,7 +25,10 @@ export function writeWhole(file: string, text: string, { flush = true, replace =
   }
 }
 
-/** A new name beside a file. Not the pid: processes in containers that share the folder may all have the same. */
+/**
+ * Returns a random name beside a file. It does not use the pid, which processes in containers that share the folder may
+ * have in common.
+ */
 export function temporaryName(file: string): string {
   return `${file}.${Math.floor(Math.random() * 1e12)}`;
 }

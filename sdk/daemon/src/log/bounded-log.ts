@@ -1,6 +1,6 @@
 /**
- * A log whose length others cannot decide. Peers choose how often something happens to a daemon, so a line that comes
- * too often in a minute is only counted.
+ * Limits how often a daemon logs each event. Peers control how often an event happens, so beyond a limit per minute its
+ * lines are only counted.
  */
 import { createLog, type Logger, type LogLevel } from './daemon-log.js';
 
@@ -19,7 +19,7 @@ export function eventLog(daemon: string, level: LogLevel): EventLog {
   return (of, event, fields = {}) => logger[of]({ event, ...fields });
 }
 
-/** The next window begins with the numbers of lines that were left out. */
+/** Wraps a logger with the limit. The next window begins with the number of omitted lines of each event. */
 export function boundedLog(logger: Logger, now: () => number = () => performance.now()): Logger {
   let since = now();
   const seen = new Map<string, number>();

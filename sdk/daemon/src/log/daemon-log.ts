@@ -1,7 +1,7 @@
 /**
- * The log of a daemon: JSON lines on stderr, one event name plus fields:
- * `{"level":30,"time":…,"daemon":"broker","pid":…,"event":"job.settled",…}`. Never payloads, never secrets. `pid` is
- * the daemon's own process, or the one that the event is about.
+ * Creates the log of a daemon: JSON lines on stderr, one event name plus fields:
+ * `{"level":30,"time":…,"daemon":"broker","pid":…,"event":"job.settled",…}`. It must never hold payloads or secrets.
+ * `pid` is the daemon's own process, or the one that the event is about.
  */
 import { type Logger, pino, stdTimeFunctions } from 'pino';
 import { stderrOutput } from './log-output.js';
@@ -19,14 +19,14 @@ type Output = { write(line: string, isUrgent: boolean): void };
 /** Makes the log of this process. `output` is for tests: the lines it gets are not redacted yet. */
 export function createLog(daemon: string, level: LogLevel, output: Output = stderrOutput()): Logger {
   const stream = {
-    // Asks pino for `lastLevel`.
+    // This symbol makes pino set `lastLevel` before each write.
     [Symbol.for('pino.metadata')]: true,
     lastLevel: 0,
     write(line: string): void {
       output.write(line, stream.lastLevel >= WARN);
     },
   };
-  // A field of the same name takes the place of what `mixin` gives, so no line has two process ids.
+  // A line's own `pid` replaces that of `mixin`, so no line has two process ids.
   const mixin = (): { pid: number } => ({ pid: process.pid });
   return pino({ level, base: { daemon }, mixin, timestamp: stdTimeFunctions.isoTime }, stream);
 }

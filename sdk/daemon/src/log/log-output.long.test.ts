@@ -104,7 +104,7 @@ describe('the log of a process', () => {
     expect(lines).toHaveLength(2000);
   });
 
-  it('drops lines beyond its limit, and says how many where they would have stood', async () => {
+  it('drops lines beyond its limit, and logs their number in their position', async () => {
     const { reading, writing } = pipe();
     const count = Math.ceil((LOG_LIMITS.bufferedBytes * 2) / 1_000);
     const child = start(
@@ -147,7 +147,7 @@ describe('the log of a process', () => {
     expect(await ended).toEqual([7, null]);
   });
 
-  it('is complete after an exception that nobody caught, and says it without its secrets [RB-HS-13]', async () => {
+  it('is complete after an uncaught exception, which it logs without secrets [RB-HS-13]', async () => {
     const child = start(
       `exitOnCrash('test');
        log.info({ event: 'tick', n: 0 });
@@ -177,7 +177,7 @@ describe('the log of a process', () => {
     expect(numbersIn(linesOf(text)).length).toBeGreaterThan(100);
   });
 
-  it('goes into a file as well, whatever a secret is called in it [RB-HS-13]', async () => {
+  it('can be written to a file, with secrets redacted under any name [RB-HS-13]', async () => {
     const path = join(folder, 'file.log');
     const fd = openSync(path, 'w');
     const child = start(
@@ -194,7 +194,7 @@ describe('the log of a process', () => {
     expect(linesOf(text)[1]?.text).toHaveLength(5000);
   });
 
-  it('holds nothing that a terminal would obey, and loses nothing', async () => {
+  it('escapes the characters that a terminal would interpret, without dropping them', async () => {
     const text = 'a\u001b[2J\u009b2J\u007f\u202e\u2028b';
     const child = start(`log.info({ event: 'shown', text: ${JSON.stringify(text)} });process.exit();`, 'pipe');
     const chunks: Buffer[] = [];

@@ -28,10 +28,11 @@ export const LOG_LIMITS = {
   exitPatienceMs: 1_000,
 } as const;
 
-const EXIT_LOOK_MS = 5;
+const EXIT_POLL_MS = 5;
 
 /**
- * JSON leaves these as they are, but a terminal obeys them: C1 controls, and the marks that turn the direction of text.
+ * The characters that JSON leaves unescaped but a terminal interprets: C1 controls, and those that change the direction
+ * of text.
  */
 const OBEYED = /[\u007f-\u009f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
 
@@ -40,13 +41,13 @@ export function escapeCharacter(character: string): string {
   return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
 }
 
-/** A line without secrets, and without what a terminal would obey. */
+/** Redacts a line's secrets, and escapes the characters that a terminal would interpret. */
 export function safeLine(line: string): string {
   return redactLine(line).replace(OBEYED, escapeCharacter);
 }
 
 export class LogOutput {
-  /** Before them the rest of a partial write, if there is one. */
+  /** The unwritten lines. The first entry may be the rest of a partial write. */
   readonly #lines: Buffer[] = [];
   #bufferedBytes = 0;
   #dropped = 0;
@@ -108,7 +109,7 @@ export class LogOutput {
     if (this.#bufferedBytes > 0) this.beforeWriting();
     while (this.#lines.length > 0) {
       const chunk = this.#nextChunk();
-      // A terminal that was closed never comes back.
+      // After EIO the chunk counts as written, because a terminal that was closed never comes back.
       let written = chunk.length;
       try {
         written = writeSync(this.fd, chunk);
@@ -137,7 +138,7 @@ export class LogOutput {
     return Buffer.concat(this.#lines.splice(0, count));
   }
 
-  /** Adds the line that counts dropped lines, as soon as there is room. No other line is accepted before it. */
+  /** Adds the line that counts dropped lines, as soon as there is space. No other line is accepted before it. */
   #sayWhatWasDropped(): void {
     if (this.#dropped === 0) return;
     const fields = { level: 40, time: new Date().toISOString(), pid: process.pid, event: 'log.dropped' };
@@ -148,7 +149,7 @@ export class LogOutput {
   #finish(): void {
     const clock = new Int32Array(new SharedArrayBuffer(4));
     const endMs = performance.now() + LOG_LIMITS.exitPatienceMs;
-    while (this.#writeAll() === 'EAGAIN' && performance.now() < endMs) Atomics.wait(clock, 0, 0, EXIT_LOOK_MS);
+    while (this.#writeAll() === 'EAGAIN' && performance.now() < endMs) Atomics.wait(clock, 0, 0, EXIT_POLL_MS);
     this.#isStuck = false;
     this.#isEnding = true;
   }
@@ -156,7 +157,7 @@ export class LogOutput {
 
 let stderr: LogOutput | null = null;
 
-/** The only output of this process on standard error. Two would mix their lines. */
+/** Returns this process's single writer for standard error, because two would mix their lines. */
 export function stderrOutput(): LogOutput {
   stderr ??= new LogOutput(2, stopBlocking);
   return stderr;

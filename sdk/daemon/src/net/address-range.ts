@@ -1,6 +1,6 @@
 /**
- * IP addresses and ranges as numbers. IPv4 and IPv6 never match each other, so an IPv6 address that carries an IPv4
- * address is not that IPv4 address. Text that is no address or no range gives undefined; nothing is guessed.
+ * Parses IP addresses and ranges into numbers. IPv4 and IPv6 never match each other, so an IPv6 address that carries an
+ * IPv4 address is not that IPv4 address. Text that is no address or no range gives undefined; nothing is guessed.
  */
 
 import { isIP } from 'node:net';
@@ -31,7 +31,7 @@ export function holds(range: AddressRange, inner: AddressRange): boolean {
   return range.family === inner.family && range.freeBits >= inner.freeBits && isSameStart;
 }
 
-/** A URL writes an IPv6 address in one form, with hexadecimal groups only. */
+/** Converts an IPv6 address to a number. `URL` first normalises it to hexadecimal groups. */
 function ipv6(text: string): bigint {
   const { hostname } = new URL(`http://[${text.split('%', 1)[0]}]`);
   const [head = [], tail = []] = hostname

@@ -1,4 +1,4 @@
-/** The CA certificates that an operator adds with `--ca-file`, for every TLS client of a host. */
+/** Reads the CA certificates that an operator adds with `--ca-file`, for every TLS client of a host. */
 
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -26,7 +26,7 @@ export function trusting(pem: string | undefined): { ca?: string[] } {
 }
 
 function defaultCertificates(): readonly string[] {
-  // Since Node 22.15. It also follows --use-system-ca.
+  // `getCACertificates` exists since Node 22.15, and also follows --use-system-ca.
   const { getCACertificates } = tls as { getCACertificates?: () => string[] };
   try {
     const extra = process.env['NODE_EXTRA_CA_CERTS'];

@@ -1,6 +1,6 @@
 /**
- * The requests of the engine client and of a bucket: `fetch` with the proxy of the environment, and with a private CA for
- * some work only. Node's `fetch` takes a CA only for the whole process, and only at its start.
+ * Sends the requests of the engine client and of a bucket. It is like `fetch` with the proxy of the environment, and
+ * with a private CA for some work only. Node's `fetch` takes a CA only for the whole process, and only at its start.
  */
 
 import { AsyncLocalStorage } from 'node:async_hooks';
@@ -15,7 +15,9 @@ import { DIAL_OPTIONS } from './network-limits.js';
 import { ProxyRoutes } from './proxy-routes.js';
 
 export interface RoutedInit extends RequestInit {
-  /** Replaces `signal`. It begins once the route is chosen, so that a silent proxy does not use it up. */
+  /**
+   * A timeout that replaces `signal`. It starts once the route is chosen, so that a silent proxy does not use it up.
+   */
   readonly timeoutMs?: number;
 }
 
@@ -26,7 +28,7 @@ interface Agents {
   readonly proxies: ProxyRoutes;
 }
 
-/** As in `fetch`. */
+/** How long a connection may be silent, as in `fetch`. */
 const SILENCE_MS = 300_000;
 const agents = new AsyncLocalStorage<() => Agents>();
 const defaultProxies = new ProxyRoutes();
@@ -100,8 +102,8 @@ function sendBy(agent: Agent | undefined, url: string, init: RequestInit, userAg
 }
 
 /**
- * `fetch` comes first, because a program may have configured it. But it takes no {@link DIAL_OPTIONS}, so an origin
- * whose handshake it has abandoned gets our own connections for as long as those work.
+ * Tries `fetch` first, because a program may have configured it. But `fetch` takes no {@link DIAL_OPTIONS}, so an
+ * origin whose handshake it has abandoned gets our own connections for as long as those work.
  */
 async function fetchOrDial(url: string, init: PlainInit): Promise<Response> {
   const { origin } = new URL(url);

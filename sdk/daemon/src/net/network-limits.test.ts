@@ -21,7 +21,7 @@ it('an upload that breaks after an hour each time still gets six tries', () => {
   expect(Array.from({ length: 9 }, () => budget.pauseAfter(3_600_000)).indexOf(undefined)).toBe(5);
 });
 
-it('a proxy without a line is an outage, but a wrong password or certificate is not', () => {
+it('a proxy that cannot reach the server is an outage, but a wrong password or certificate is not', () => {
   const [known, url] = [new KnownStores(), new URL('https://store.test/a')];
   known.add(url);
   const expired = Object.assign(new Error('expired'), { code: 'CERT_HAS_EXPIRED' });

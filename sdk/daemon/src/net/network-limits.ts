@@ -1,6 +1,7 @@
 /**
- * How long connections and transfers wait on a bad line. The bridge, the executors, the engine client and the CLI all
- * take these limits from here. They apply to each connection, because a library must not change its process's defaults.
+ * Defines how long connections and transfers wait on a bad line. The bridge, the executors, the engine client and the
+ * CLI all take these limits from here. They apply to each connection, because a library must not change its process's
+ * defaults.
  */
 
 /**
@@ -11,8 +12,8 @@
  */
 export const DIAL_OPTIONS = { autoSelectFamilyAttemptTimeout: 2_000 } as const;
 /**
- * How long a transfer repeats connection errors at a store that has answered before, and for how long again it repeats
- * answers that say that the store is away. It outlasts a lease.
+ * How long a transfer retries connection errors at a store that has answered before. Responses that say that the store
+ * is unavailable get the same time again. It is longer than a lease.
  */
 export const OUTAGE_MS = 60_000;
 /** An upload whose socket takes nothing for this long starts again. */
@@ -23,13 +24,16 @@ const MAX_PAUSE_MS = 4_000;
 /** A failed try counts as an outage of at most this length, because it may have moved bytes for most of its time. */
 const MAX_COUNTED_TRY_MS = 10_000;
 const MAX_KNOWN_STORES = 256;
-/** A socket reports only whole writes, so their size decides how slow a line can be told from a dead one. */
+/**
+ * Uploads are written in pieces of this size. A socket reports only whole writes, so the size sets the slowest line
+ * that does not look dead.
+ */
 const PIECE_BYTES = 256 * 1024;
 const STALL_CHECK_MS = 5_000;
 const CONNECTION_CODES =
   /^(?:E(?:CONN|NET|HOST|AI_)\w+|ENOTFOUND|EADDRNOTAVAIL|EPIPE|ETIMEDOUT|UND_ERR_(?:CONNECT_TIMEOUT|SOCKET))$/;
 
-/** The origins that have answered, so their addresses are not mistyped. */
+/** The origins that have answered, and whose addresses are therefore not mistyped. */
 export class KnownStores {
   readonly #origins = new Set<string>();
 
@@ -78,7 +82,7 @@ export class StallWatch {
 
   /** Cuts `bytes` into pieces. Ask for the next one when the socket has taken the last. */
   *pieces(bytes: Uint8Array, onStall: (error: Error) => void): Generator<Uint8Array> {
-    // The checks are counted, so that the time of a suspended or blocked process is not.
+    // Count the checks instead of reading a clock, so that the time of a suspended or blocked process does not count.
     let waitedMs = 0;
     const timer = setInterval(() => {
       waitedMs += STALL_CHECK_MS;

@@ -5,7 +5,7 @@
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { holds, parseRange } from './address-range.js';
 
-// The engine client needs these without the rest of ./internal.
+// The engine client imports these without the rest of ./internal.
 export { openTunnel, TunnelRefused } from './tunnel.js';
 
 export type ProxyVariables = Readonly<Record<string, string | undefined>>;

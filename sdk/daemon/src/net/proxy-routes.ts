@@ -9,11 +9,11 @@ import type { Duplex } from 'node:stream';
 import { connect, type SecureContext, type TLSSocket } from 'node:tls';
 import { openTunnel, proxyFor } from './proxy-choice.js';
 
-/** For the tunnel and its TLS handshake together. */
+/** The time limit for the tunnel and its TLS handshake together. */
 const CONNECT_WITHIN_MS = 10_000;
 
 export class ProxyRoutes {
-  /** By origin: its agent, or why the proxy is not used. */
+  /** The route of each origin: its agent, or the reason why the proxy is not used. */
   readonly #routes = new Map<string, Promise<Agent | Error>>();
 
   constructor(private readonly secureContext?: SecureContext) {}

@@ -14,7 +14,7 @@ describe('an entry of --allow-store', () => {
       'a'.repeat(100_000),
       ':'.repeat(100_000),
     ],
-  ])('"%.40s" is refused with what is right', (text) => {
+  ])('"%.40s" is refused with an example of a valid entry', (text) => {
     expect(() => parseStoreEntry(text)).toThrow(/a name, an address or a range.*10\.0\.0\.5:9000/);
   });
 });

@@ -53,7 +53,7 @@ describe('without an entry', () => {
     },
   );
 
-  it('other names are judged by their addresses, or by the proxy', () => {
+  it('other names are checked by their addresses, or by the proxy', () => {
     const store = to('https://store.example.com/o');
     expect([mayLookUp(store, rule()), mayAskProxy(store, rule())]).toEqual([true, true]);
     expect([mayConnect('8.8.8.8', store, rule()), mayConnect('10.0.0.1', store, rule())]).toEqual([true, false]);
@@ -68,7 +68,7 @@ describe('without an entry', () => {
   });
 });
 
-describe('an entry opens itself only', () => {
+describe('an entry allows only what it names', () => {
   it.each<[string, string, boolean]>([
     ['10.0.0.5', 'https://10.0.0.5/o', true],
     ['10.0.0.5', 'https://10.0.0.5:9000/o', false],
@@ -93,7 +93,7 @@ describe('an entry opens itself only', () => {
     expect(literal(url, entry)).toBe(expected);
   });
 
-  it('a name opens whatever it leads to, and no other name for the same address', () => {
+  it('a name allows whatever it resolves to, but no other name for the same address', () => {
     const named = rule('minio.lan:9000');
     for (const url of ['https://minio.lan:9000/o', 'https://MINIO.lan.:9000/o']) {
       expect([mayLookUp(to(url), named), mayAskProxy(to(url), named)]).toEqual([true, true]);
@@ -104,7 +104,7 @@ describe('an entry opens itself only', () => {
     expect(literal('https://10.0.0.5:9000/o', 'minio.lan:9000')).toBe(false);
   });
 
-  it('a range opens names that lead into it, but not through a proxy', () => {
+  it('a range allows names that resolve into it, but not through a proxy', () => {
     const nas = to('https://nas.lan/o');
     const range = rule('192.168.7.0/24');
     expect([mayLookUp(nas, range), mayAskProxy(nas, range)]).toEqual([true, false]);

@@ -1,7 +1,7 @@
 /**
- * The network rule of transfers: an object store is on a public address, unless the operator has named it
- * (`--allow-store`). An entry opens what it names and nothing beside it. Plain http needs an entry that begins with
- * `http://`. The key `allow_stores` of `up` takes the same entries.
+ * Enforces the network rule of transfers: an object store must have a public address, unless the operator has named it
+ * with `--allow-store`. An entry allows only what it names. Plain http needs an entry that begins with `http://`. The
+ * key `allow_stores` of `up` takes the same entries.
  */
 import { networkInterfaces } from 'node:os';
 import { type AddressRange, holds, parseRange } from './address-range.js';
@@ -19,11 +19,12 @@ export interface StoreEntry {
 export function parseStoreEntry(text: string): StoreEntry {
   const entry = text.toLowerCase();
   const allowsPlainHttp = entry.startsWith('http://');
-  const place = entry.slice(entry.startsWith('https://') ? 8 : allowsPlainHttp ? 7 : 0);
+  const hostAndPort = entry.slice(entry.startsWith('https://') ? 8 : allowsPlainHttp ? 7 : 0);
   // Without brackets, the port of an IPv6 address is ambiguous. So text with many colons is an address.
-  const isBare = place.split(':').length > 2 && !place.startsWith('[');
-  const at = isBare ? -1 : place.indexOf(':', place.indexOf(']') + 1);
-  const [name, port] = at < 0 ? [place, allowsPlainHttp ? '80' : '443'] : [place.slice(0, at), place.slice(at + 1)];
+  const isBare = hostAndPort.split(':').length > 2 && !hostAndPort.startsWith('[');
+  const at = isBare ? -1 : hostAndPort.indexOf(':', hostAndPort.indexOf(']') + 1);
+  const [name, port] =
+    at < 0 ? [hostAndPort, allowsPlainHttp ? '80' : '443'] : [hostAndPort.slice(0, at), hostAndPort.slice(at + 1)];
   const host = parseRange(name.startsWith('[') && name.endsWith(']') ? name.slice(1, -1) : name);
   const isPort = port === '*' || (/^\d{1,5}$/.test(port) && Number(port) > 0 && Number(port) < 65_536);
   if (!isPort || (host === undefined && !isName(name))) throw new Error(`${ENTRY_FORM}, not "${text.slice(0, 200)}"`);
@@ -34,7 +35,10 @@ const ENTRY_FORM =
   'is a name, an address or a range, with :PORT unless it is 443 (:* for any), and http:// before it for plain http ' +
   '(minio.lan, 10.0.0.5:9000, 192.168.7.0/24, [fd00::5]:9000, http://127.0.0.1:*)';
 
-/** A host name as URLs hold it. One whose last part is a number would be read as an address there. */
+/**
+ * Whether the text is a host name. A name whose last label is a number is not, because a URL would read it as an
+ * address.
+ */
 function isName(text: string): boolean {
   const labels = withoutRootDot(text).split('.');
   return (
@@ -55,8 +59,8 @@ export interface Destination {
 }
 
 /**
- * What decides: the operator's entries, and the networks this computer is in. Those may have public addresses and are
- * private all the same.
+ * The inputs of the rule: the operator's entries, and this computer's own networks, which count as private even if
+ * their addresses are public.
  */
 export interface StoreRule {
   readonly allowed: readonly StoreEntry[];
@@ -112,8 +116,8 @@ export function mayConnect(address: string, to: Destination, rule: StoreRule): b
 }
 
 /**
- * Whether a name may be looked up at all. A local name that no entry could open is not: the time of the answer would
- * show whether it exists.
+ * Whether a name may be looked up at all. A local name that no entry could allow is never looked up, because the
+ * response time would reveal whether it exists.
  */
 export function mayLookUp(to: Destination, rule: StoreRule): boolean {
   return !needsEntry(to) || entriesFor(to, rule).some(({ host }) => typeof host !== 'string' || host === nameOf(to));

@@ -1,4 +1,4 @@
-/** Connects through an HTTP proxy. The operator chose the proxy, so the network rule does not judge its address. */
+/** Connects through an HTTP proxy. The operator chose the proxy, so the network rule does not apply to its address. */
 import http from 'node:http';
 import https from 'node:https';
 import { isIP } from 'node:net';

@@ -86,7 +86,7 @@ test('keeps everything up to the limit, and head and tail beyond it', () => {
   expect(shown()).toBe(`<attempt 1>${'h'.repeat(40)}<limit 1120>${'t'.repeat(120)}`);
 });
 
-test.each([1, 2])('a live reader gets each byte in its place, or its gap (seed %i)', (seed) => {
+test.each([1, 2])('a live reader gets each byte at its offset, or a gap instead (seed %i)', (seed) => {
   const random = (below) => {
     seed = (seed * 48271) % 2147483647;
     return seed % below;
@@ -158,7 +158,7 @@ test('zeros after a power cut are a gap', () => {
   expect(shown()).toBe('<attempt 1>a<failed>');
 });
 
-test('no other text than a job id becomes a path', () => {
+test('only a job id can name a folder of output', () => {
   const output = writer({ jobId: 'x/../y' });
   say(output, 'a');
   expect([readdirSync(dir), output.problem]).toEqual([[], expect.stringContaining('job id')]);

@@ -1,10 +1,10 @@
 /**
- * The files of a job's output: `output/<job id>/<run>.<attempt>.<tag>.<offset>` in the state directory.
+ * Names and lists the files of a job's output: `output/<job id>/<run>.<attempt>.<tag>.<offset>` in the state directory.
  *
  * A run is one execution that printed something. Its output is a series of pieces, so that the middle can be removed
  * while others read. `offset` counts the run's bytes before the piece, which lets a reader measure a gap. A piece is a
- * series of records: one byte for the stream, three for the length, then the bytes. A piece with a successor is complete.
- * An empty file with a reason after its offset marks bytes that are missing before that offset.
+ * series of records: one byte for the stream, three for the length, then the bytes. A piece with a successor is
+ * complete. An empty file with a reason after its offset marks bytes that are missing before that offset.
  */
 import { readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,7 +22,7 @@ export interface Piece {
   /** Counts from 1. An interrupted attempt runs again under its number, so attempts cannot tell runs apart. */
   readonly run: number;
   readonly attempt: number;
-  /** Stands for the execution id. */
+  /** A short form of the execution id. */
   readonly tag: string;
   readonly offset: number;
   readonly gap?: GapReason | undefined;
@@ -30,7 +30,7 @@ export interface Piece {
 
 const NAME = /^(\d{1,9})\.(\d{1,9})\.([0-9a-f]*)\.(\d{1,15})(?:\.(limit|full|dropped|failed))?$/;
 
-/** The ending of an empty file that replaces the folder of a job when all output together is over its limit. */
+/** The suffix of an empty file that replaces a job's folder when all output together is over its limit. */
 export const REMOVED = '.removed';
 
 export function outputDirOf(stateDir: string): string {
@@ -43,7 +43,7 @@ export function jobFolder(outputDir: string, jobId: string): string {
   return join(outputDir, jobId);
 }
 
-/** When the job's output was removed to make room, in Unix ms. */
+/** When the job's output was removed to free space, in Unix ms. */
 export function outputRemovedAt(outputDir: string, jobId: string): number | undefined {
   return statSync(jobFolder(outputDir, jobId) + REMOVED, { throwIfNoEntry: false })?.mtimeMs;
 }
@@ -52,7 +52,7 @@ export function pathOf(folder: string, { run, attempt, tag, offset, gap }: Piece
   return join(folder, `${run}.${attempt}.${tag}.${offset}${gap === undefined ? '' : `.${gap}`}`);
 }
 
-/** In the order of reading. None if there is no folder. */
+/** Lists a folder's pieces in reading order. A missing folder has none. */
 export function piecesIn(folder: string): Piece[] {
   let names: string[] = [];
   try {
@@ -72,16 +72,22 @@ export function comparePieces(a: Piece, b: Piece): number {
   return a.run - b.run || a.offset - b.offset || Number(a.gap === undefined) - Number(b.gap === undefined);
 }
 
-/** Nothing may follow a piece of an earlier run to show that it is missing, so a mark takes its place. */
+/**
+ * Removes a piece. One of an earlier run is replaced by a gap marker, because no later piece may exist to reveal the
+ * gap.
+ */
 export function removePiece(folder: string, piece: Piece, lastRun: number): void {
   if (piece.run !== lastRun) markGap(folder, { ...piece, gap: 'limit' });
   rmSync(pathOf(folder, piece), { force: true });
 }
 
-/** An empty file needs no block, so this usually works on a full disk. @returns whether it did */
-export function markGap(folder: string, mark: Piece): boolean {
+/**
+ * Writes a gap marker. It is empty and needs no block, so this usually works on a full disk.
+ * @returns whether it worked
+ */
+export function markGap(folder: string, marker: Piece): boolean {
   try {
-    writeFileSync(pathOf(folder, mark), '', { mode: 0o600 });
+    writeFileSync(pathOf(folder, marker), '', { mode: 0o600 });
     return true;
   } catch {
     return false;

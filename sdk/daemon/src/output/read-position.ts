@@ -1,6 +1,6 @@
 /**
- * How far a step's command has passed the step's output on. It notes that in the job's folder, so that the writer on a full
- * disk removes only what was delivered, and otherwise lets the program wait, as a pipe would.
+ * Records in the job's folder how much of a step's output its command has passed on. On a full disk the writer then
+ * removes only what was delivered, and otherwise lets the program wait, as a pipe would.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ export function writeReadPosition(outputDir: string, jobId: string, run: number,
   }
 }
 
-/** Undefined if there is none, or if it is being written. */
+/** Returns undefined if there is no position, or if it is being written. */
 export function readPositionIn(folder: string): ReadPosition | undefined {
   try {
     const [, pid, run, offset] = /^(\d+) (\d+) (\d+)\n$/.exec(readFileSync(join(folder, FILE), 'utf8')) ?? [];

@@ -34,19 +34,25 @@ export function* readOutput(outputDir: string, jobId: string): Generator<OutputP
 
 export class OutputReader {
   readonly #folder: string;
-  /** Whether it leaves out earlier runs. */
+  /** Whether this reader leaves out earlier runs. */
   readonly skipsRuns: boolean;
-  /** Tags of the runs that are left out or begun. Numbers start again if the folder is removed over the total limit. */
+  /**
+   * The tags of the runs that are skipped or begun. Run numbers would not do, because they start over if the total
+   * limit removes the folder.
+   */
   readonly #passed: Set<string>;
   #piece: Piece | undefined;
   #file: PieceFile | undefined;
-  /** Of the next byte in the run. */
+  /** The offset of the next byte in the run. */
   #offset = 0;
   #isInGap = false;
   /** The piece to enter first, and the offset in its run before which bytes are left out. */
   #start: { readonly piece: Piece; readonly offset: number } | undefined;
 
-  /** Begins with the last run, unless that is of an attempt before `attempt`. Without one it begins with the first. */
+  /**
+   * Begins with the last run, unless that belongs to an attempt before `attempt`. Without `attempt` it begins with the
+   * first run.
+   */
   constructor(outputDir: string, jobId: string, attempt?: number) {
     this.#folder = jobFolder(outputDir, jobId);
     const pieces = piecesIn(this.#folder);
@@ -76,7 +82,7 @@ export class OutputReader {
   /** Everything that is new since the last call. */
   *read(): Generator<OutputPart> {
     for (;;) {
-      // Asked before the piece is read: with a successor, its end is final.
+      // Check for a successor before reading, because only then is the piece's end known to be final.
       const isComplete = this.#next() !== undefined;
       for (const part of this.#file?.read() ?? []) {
         const skipped = this.#piece?.tag === this.#start?.piece.tag ? (this.#start?.offset ?? 0) - this.#offset : 0;
@@ -86,7 +92,7 @@ export class OutputReader {
         else if (skipped < part.bytes.length) yield { ...part, bytes: part.bytes.subarray(skipped) };
       }
       if (!isComplete) return;
-      // Asked again, because the consumer may have taken long.
+      // List the pieces again, because the consumer may have taken a long time.
       const next = this.#next();
       if (next !== undefined) yield* this.#enter(next);
     }
@@ -136,7 +142,7 @@ export class LineTail {
 
   constructor(private missing: number) {}
 
-  /** The index in this block at which they begin. Undefined: in an earlier one. */
+  /** Returns the index in this block at which the last lines begin, or undefined if they begin in an earlier block. */
   startIn(block: Buffer): number | undefined {
     if (this.missing === 0) return block.length;
     // The line feed that ends the text begins no line.
@@ -150,7 +156,7 @@ export class LineTail {
   }
 }
 
-/** Both streams of a piece. Empty if the writer has just removed it. */
+/** Reads both streams of a piece. The result is empty if the writer has just removed the piece. */
 function bytesOf(path: string): Buffer {
   let file: PieceFile | undefined;
   try {

@@ -1,18 +1,19 @@
 /**
- * A step's standard output that lacks a part can never be replayed, so it is of use only to the reader of its first run. The
- * writer marks it with an empty file in the job's folder, and it is freed once that reader is done.
+ * Marks and frees a step's standard output that has a gap. Such output can never be replayed, so only the reader of its
+ * first run can use it. The writer marks it with an empty file in the job's folder, and it is freed once that reader is
+ * done.
  */
 import { closeSync, existsSync, openSync, readSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { jobFolder, markGap, pathOf, piecesIn, STREAMS } from './pieces.js';
 
-const MARK = 'unreplayable';
+const MARKER = 'unreplayable';
 
-/** Sets or removes the mark. @returns whether it could */
+/** Sets or removes the marker. @returns whether that worked */
 export function markUnreplayable(folder: string, isSet: boolean): boolean {
   try {
-    if (isSet) writeFileSync(join(folder, MARK), '', { mode: 0o600 });
-    else rmSync(join(folder, MARK), { force: true });
+    if (isSet) writeFileSync(join(folder, MARKER), '', { mode: 0o600 });
+    else rmSync(join(folder, MARKER), { force: true });
     return true;
   } catch {
     return false;
@@ -20,7 +21,7 @@ export function markUnreplayable(folder: string, isSet: boolean): boolean {
 }
 
 export function isUnreplayable(outputDir: string, jobId: string): boolean {
-  return existsSync(join(jobFolder(outputDir, jobId), MARK));
+  return existsSync(join(jobFolder(outputDir, jobId), MARKER));
 }
 
 /** If the output is marked, removes the pieces that hold its standard output. Call it only after the job's end. */

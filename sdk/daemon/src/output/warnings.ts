@@ -1,6 +1,7 @@
 /**
- * What whoever waits for a job must hear although the job is done. Its executor leaves that in the job's folder, because the
- * result belongs to the task. Nothing here throws: the job's log and output have the same text.
+ * Stores the warnings that anybody who waits for a job must see although the job is done. The executor leaves them in
+ * the job's folder, because the result belongs to the task. Nothing here throws, because the job's log and output have
+ * the same text.
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,7 +21,9 @@ export const WARNING_OPENINGS = {
   notKept: 'not kept: ',
 } as const;
 
-/** Replaces those of an earlier run. Call it after the warnings are in the job's output, which makes the folder. */
+/**
+ * Replaces an earlier run's warnings. Call it after writing the warnings to the job's output, which creates the folder.
+ */
 export function writeJobWarnings(outputDir: string, jobId: string, warnings: readonly string[]): void {
   try {
     const file = join(jobFolder(outputDir, jobId), FILE);

@@ -1,13 +1,14 @@
 /**
- * Writes the output of one execution, within the limit of its job. Over the limit, earlier runs go first. Then the first
- * quarter stays, and the oldest piece after it makes room for the newest.
+ * Writes the output of one execution, within the limit of its job. Over the limit, earlier runs are removed first.
+ * After that the first quarter stays, and the oldest piece after it is evicted for the newest.
  *
- * A step's standard output is a value. The pieces that hold any of it have a limit of their own, and never make room for
- * those that hold only standard error. At the host's reserve the oldest of them make room too, as they do at that limit. It
- * then cannot be replayed, but its reader still gets all of it if the caller honours {@link OutputWriter.mustWait}.
+ * A step's standard output is its value. The pieces that hold any of it have a limit of their own, and are never
+ * evicted for those that hold only standard error. The oldest of them are evicted at that limit, and at the host's
+ * reserve. The value then cannot be replayed, but its reader still gets all of it if the caller honours {@link
+ * OutputWriter.mustWait}.
  *
- * A write never throws, flushes, or keeps a file open. No file is touched before the first byte. It leaves the host's
- * reserve of free space alone, so output cannot starve the journal.
+ * A write never throws, flushes, or keeps a file open. No file is touched before the first byte. The writer leaves the
+ * host's reserve of free space alone, so output cannot starve the journal.
  */
 import { closeSync, constants, mkdirSync, openSync, rmSync, statSync, writevSync } from 'node:fs';
 import { fullDiskCode } from '@reelhost/protocol/internal';
@@ -38,24 +39,27 @@ export interface OutputSource {
 
 export interface OutputLimits {
   readonly maxOutputBytes: number;
-  /** Set for a step. */
+  /** The limit of the standard output, which is set only for a step. */
   readonly maxValueBytes?: number | undefined;
   readonly hostReserveBytes: number;
 }
 
 const PIECES = 16;
-/** A reader of the last lines holds a whole piece in memory. */
+/** Limits a piece of a step's value, because a reader of the last lines holds a whole piece in memory. */
 const MAX_VALUE_PIECE_BYTES = 16 * 1_048_576;
 const HEAD_SHARE = 1 / 4;
 const MAX_RECORD_BYTES = 1_048_576;
 /** Free space is measured again after this many bytes. */
 const MEASURE_EVERY_BYTES = 1_048_576;
-/** Beyond the reserve, below which the host refuses new work. */
+/** The space left free in addition to the reserve, below which the host refuses new work. */
 const MARGIN_BYTES = 8 * 1_048_576;
 
 /** How much of that margin may be used for what a program has written before it was made to wait. */
 const OVERDRAFT_BYTES = 3 * 1_048_576;
-/** A step's command notes its position with the first output that it sees. With `--json` it never does. */
+/**
+ * How long to wait for a reader's first position. A step's command notes one with its first output, but never with
+ * `--json`.
+ */
 const READER_WITHIN_MS = 5_000;
 
 interface Kept {
@@ -68,7 +72,7 @@ export class OutputWriter {
   /** The first error that cost output. */
   problem: string | undefined;
   #folder = '';
-  /** Undefined until the folder exists. */
+  /** The current run, which is undefined until the folder exists. */
   #run: Omit<Piece, 'offset'> | undefined;
   /** The job's pieces, oldest first. */
   #kept: Kept[] = [];
@@ -110,7 +114,7 @@ export class OutputWriter {
     }
   }
 
-  /** Whether more output would cost a step's reader some that it has not passed on yet. */
+  /** Whether more output would evict bytes that a step's reader has not passed on yet. */
   mustWait(): boolean {
     if (this.#spareBytes >= 0 || this.#run === undefined) return false;
     const oldest = this.#oldestValue(this.#run.run);
@@ -200,7 +204,10 @@ export class OutputWriter {
     this.#unmeasured = 0;
   }
 
-  /** Another step may have filled the disk. This one then needs room for the pieces that it can reuse. */
+  /**
+   * Whether a step may write into the margin. Another step may have filled the disk, and this one needs space for
+   * pieces that it can reuse.
+   */
   #mayUseMargin(): boolean {
     return this.limits.maxValueBytes !== undefined && this.#spareBytes + MARGIN_BYTES >= MEASURE_EVERY_BYTES;
   }
@@ -231,15 +238,15 @@ export class OutputWriter {
     this.#reusableBytes += spare.bytes;
   }
 
-  /** @returns the size of the next piece */
+  /** Evicts pieces until the output is below its limit. @returns the size of the next piece */
   #makeRoom(run: number, isValue: boolean): number {
     const limit = (isValue && this.limits.maxValueBytes) || this.limits.maxOutputBytes;
     for (;;) {
-      const rivals = this.#kept.filter((kept) => kept.piece.run !== run || (kept.isValue === true) === isValue);
-      const free = limit - rivals.reduce((sum, { bytes }) => sum + bytes, 0);
+      const competitors = this.#kept.filter((kept) => kept.piece.run !== run || (kept.isValue === true) === isValue);
+      const free = limit - competitors.reduce((sum, { bytes }) => sum + bytes, 0);
       if (free > 0) return Math.min(free, Math.ceil(limit / PIECES), isValue ? this.#valuePieceBytes() : free);
       const isSpare = ({ piece }: Kept): boolean => piece.run !== run || piece.offset >= limit * HEAD_SHARE;
-      const spare = (rivals.find(isSpare) ?? rivals.at(-1)) as Kept;
+      const spare = (competitors.find(isSpare) ?? competitors.at(-1)) as Kept;
       this.#kept.splice(this.#kept.indexOf(spare), 1);
       removePiece(this.#folder, spare.piece, run);
       if (spare.isValue !== true) continue;
@@ -248,10 +255,10 @@ export class OutputWriter {
     }
   }
 
-  /** On a small disk the pieces are small too, so that the oldest can go while a reader is at the newer ones. */
+  /** Returns smaller pieces on a small disk, so that the oldest can be evicted while a reader is at the newer ones. */
   #valuePieceBytes(): number {
-    const room = this.#kept.reduce((sum, { bytes }) => sum + bytes, this.#spareBytes);
-    return Math.min(Math.max(Math.ceil(room / PIECES), MEASURE_EVERY_BYTES), MAX_VALUE_PIECE_BYTES);
+    const capacity = this.#kept.reduce((sum, { bytes }) => sum + bytes, this.#spareBytes);
+    return Math.min(Math.max(Math.ceil(capacity / PIECES), MEASURE_EVERY_BYTES), MAX_VALUE_PIECE_BYTES);
   }
 
   #isValue(stream: OutputStream): boolean {

@@ -1,7 +1,10 @@
-/** Linux counts process ids and start times from the boot, so a file that names a process must name the boot too. */
+/**
+ * Identifies the current boot. Linux counts process ids and start times from the boot, so a file that names a process
+ * must name the boot too.
+ */
 import { readFileSync } from 'node:fs';
 
-/** Null without /proc. There a process's mark is a date. */
+/** Returns null without /proc. On such systems a process's fingerprint is a date. */
 export function bootId(): string | null {
   try {
     return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();

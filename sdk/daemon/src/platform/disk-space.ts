@@ -1,6 +1,6 @@
 /**
- * The free space of a file system. `statfs` alone misleads in three ways: its unit is `frsize`, which older Node
- * versions hide; Btrfs omits data that is still in the page cache; and Btrfs and XFS report removed files late.
+ * Measures the free space of a file system. `statfs` alone misleads in three ways: its unit is `frsize`, which older
+ * Node versions hide; Btrfs omits data that is still in the page cache; and Btrfs and XFS report removed files late.
  */
 import { execFile, execFileSync } from 'node:child_process';
 import {
@@ -32,17 +32,19 @@ type Stats = StatsFs & { frsize?: number };
 
 const BTRFS = 0x9123_683e;
 const XFS = 0x5846_5342;
-/** Also virtiofs. */
+/** The type of FUSE, which virtiofs has too. */
 const FUSE = 0x6573_5546;
 
 /** Btrfs commits by itself after this time. */
 const COMMIT_TIMEOUT_MS = 30_000;
-/** XFS frees blocks in a background task, which `statfs` starts. No call waits for it. */
+/**
+ * How long to wait for XFS, which frees blocks in a background task that `statfs` starts. No call waits for that task.
+ */
 const XFS_FREE_MS = 250;
 const STAT_TIMEOUT_MS = 5_000;
 const STAT_UNIT = ['-f', '-c', '%S', '--'];
 
-/** By device number. Each costs a process or several files to find. */
+/** Caches by device number, because finding a value costs a process or several file reads. */
 const fuseUnits = new Map<number, number>();
 const btrfsCounters = new Map<number, string | undefined>();
 
@@ -80,7 +82,10 @@ function typeOf({ type }: StatsFs): number {
   return type >>> 0;
 }
 
-/** The output, or '' after a failure. The option `timeout` would wait for a process that hangs in the kernel. */
+/**
+ * Returns a tool's output, or '' after a failure. It uses a signal, because the option `timeout` would wait for a
+ * process that hangs in the kernel.
+ */
 async function runTool(program: string, args: string[], timeoutMs: number): Promise<string> {
   try {
     const options = { env: { PATH: systemPath() }, signal: AbortSignal.timeout(timeoutMs) };
@@ -90,12 +95,16 @@ async function runTool(program: string, args: string[], timeoutMs: number): Prom
   }
 }
 
-/** virtiofs has a `bsize` of 1 MiB, and counts blocks of 4 KiB. */
+/**
+ * Whether `statfs` may hide the real unit. For example, virtiofs has a `bsize` of 1 MiB, but counts blocks of 4 KiB.
+ */
 function hidesUnit(stats: Stats): boolean {
   return !stats.frsize && typeOf(stats) === FUSE;
 }
 
-/** 0 if it is unknown. A FUSE server may be slow or hang, so nothing here blocks. */
+/**
+ * Returns a FUSE mount's block size, or 0 if it is unknown. A FUSE server may be slow or hang, so nothing here blocks.
+ */
 async function fuseUnit(path: string): Promise<number> {
   const { dev } = await stat(path);
   if (!fuseUnits.has(dev)) fuseUnits.set(dev, Number(await runTool('stat', [...STAT_UNIT, path], STAT_TIMEOUT_MS)));
@@ -115,7 +124,7 @@ function fuseUnitSync(path: string): number {
   return fuseUnits.get(dev) ?? 0;
 }
 
-/** 0 where sysfs does not tell, as in some containers. */
+/** Returns the bytes that Btrfs has yet to write, or 0 where sysfs does not show them, as in some containers. */
 function btrfsUnwrittenBytes(path: string): number {
   let dev = 0;
   try {

@@ -1,6 +1,6 @@
 /**
- * Finds processes by a variable in their environment. Those of other users are out of sight. macOS also hides the
- * environment of Apple's own programs, such as /bin/sh, and its ps(1) that of a process which has set its title.
+ * Finds processes by a variable in their environment. Other users' processes cannot be read. macOS also hides the
+ * environment of Apple's own programs, such as /bin/sh, and its ps(1) hides that of a process which has set its title.
  */
 import { readProcFile } from './proc-file.js';
 import { pidsInProc, processMark } from './processes.js';
@@ -15,7 +15,7 @@ export interface ProcessVariable {
 /**
  * The processes whose variable `name` begins with `prefix`. Without /proc, a value ends at its first space.
  * @param among the pids to search; default: all
- * @param isUnrelated tells which of them need not be read
+ * @param isUnrelated returns true for a process that need not be read
  */
 export function processesWithVariable(
   name: string,

@@ -18,7 +18,10 @@ const ARGUMENT_OVERHEAD_BYTES = 9;
 /** A shell reports the signal N as this exit code plus N. */
 const SIGNALLED = 128;
 
-/** The arguments are never part of the script's text. @throws the reason of `signal`, or the error of the start */
+/**
+ * Runs a script with `args` as its parameters, never as part of its text.
+ * @throws the reason of `signal`, or the error of the start
+ */
 export function runScript(script: string, args: readonly string[], signal?: AbortSignal): Promise<ScriptEnd> {
   const env = { PATH: systemPath(), LC_ALL: 'C' };
   const options = { cwd: '/', env, signal, killSignal: 'SIGKILL' } as const;
@@ -43,7 +46,7 @@ export async function runOnPaths(
   let failed: ScriptEnd | undefined;
   for (const batch of inBatches(new Set(paths))) {
     let end = await run(script, batch, signal);
-    // A shutdown signals every process once, and then lets them finish.
+    // Retry a killed script once, because a shutdown signals every process once, and then lets them finish.
     if (end.exitCode === null || end.exitCode > SIGNALLED) end = await run(script, batch, signal);
     if (end.exitCode !== 0) failed ??= end;
   }
@@ -52,15 +55,15 @@ export async function runOnPaths(
 
 function inBatches(paths: Iterable<string>): string[][] {
   const batches: string[][] = [];
-  let room = 0;
+  let bytesLeft = 0;
   for (const path of paths) {
     const bytes = Buffer.byteLength(path) + ARGUMENT_OVERHEAD_BYTES;
-    if (bytes > room) {
+    if (bytes > bytesLeft) {
       batches.push([]);
-      room = MAX_ARGUMENTS_BYTES;
+      bytesLeft = MAX_ARGUMENTS_BYTES;
     }
     batches.at(-1)?.push(path);
-    room -= bytes;
+    bytesLeft -= bytes;
   }
   return batches;
 }

@@ -1,4 +1,4 @@
-/** What differs by operating system: process identity, memory and flushing. A port starts here. */
+/** Exports what differs by operating system: process identity, memory and flushing. A port starts here. */
 export { flushFile, flushFolder, flushFolderSync, setSqliteFlush } from './flush.js';
 export { hostMemoryBytes, processMemoryBytes } from './memory.js';
 export { NICENESS } from './niceness.js';

@@ -1,12 +1,16 @@
 /**
- * Measures the memory of one process tree. The cheap figure counts a shared page once for each process, so it only shows
- * that a tree is within a limit. A breach needs the exact figure, which takes long for a large tree.
+ * Measures the memory of one process tree. The cheap figure counts a shared page once for each process, so it only
+ * shows that a tree is within a limit. Proving a limit violation needs the exact figure, which takes long for a large
+ * tree.
  */
 import { processMemoryBytes, proportionalMemory } from './memory.js';
 
 /** An exact figure is reused for this many times as long as it took, so that measuring stays a small part of the work. */
 const REUSE_FACTOR = 10;
-/** A write to a page that a fork shares takes memory without changing the cheap figure. */
+/**
+ * The longest reuse of an exact figure, because writing to a page shared after a fork takes memory without changing the
+ * cheap figure.
+ */
 const MAX_REUSE_MS = 2_000;
 
 export class MemoryGauge {
@@ -35,7 +39,7 @@ export class MemoryGauge {
       if (estimate <= limitBytes) return estimate;
     }
     const { privateBytes, sharedBytes } = proportionalMemory(this.#members, this.#newcomers);
-    // A mapped file of /dev/shm is in both figures.
+    // Take the larger figure, because a mapped file of /dev/shm is in both.
     const bytes = privateBytes + Math.max(sharedBytes, this.fileBytes());
     const now = performance.now();
     this.#exact = { bytes, atMost: this.atMost, until: now + Math.min(MAX_REUSE_MS, (now - startedAt) * REUSE_FACTOR) };
@@ -43,7 +47,7 @@ export class MemoryGauge {
   }
 }
 
-/** Continues "NAME needed". */
+/** Returns the text that follows "NAME needed" in a message about a memory limit. */
 export function describeExcess(usedBytes: number, limitBytes: number): string {
   const inGib = (bytes: number): string => `${Number((bytes / 1024 ** 3).toPrecision(3))} GiB`;
   return `${inGib(usedBytes)} of memory, but the limit is ${inGib(limitBytes)}`;

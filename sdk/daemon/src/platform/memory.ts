@@ -1,4 +1,4 @@
-/** How much memory this host offers, and how much its processes use. */
+/** Measures how much memory this host offers, and how much its processes use. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import { readProcess } from './processes.js';
@@ -31,14 +31,14 @@ export function processMemoryBytes(pids: readonly number[]): number {
 }
 
 /**
- * Counts each page once, by sharing it out among its processes. The kernel visits every page for that, so it is slow.
- * A child of vfork counts only for what it has beyond its parent, if that is among `pids`. So does each of the `newcomers`,
+ * Counts each page once, by sharing it out among its processes. The kernel visits every page for that, so it is slow. A
+ * child of vfork counts only for what it has beyond its parent, if that is among `pids`. So does each of the `newPids`,
  * because most such children come and go too fast to be recognised.
  */
-export function proportionalMemory(pids: readonly number[], newcomers: ReadonlySet<number>): MemoryUse {
+export function proportionalMemory(pids: readonly number[], newPids: ReadonlySet<number>): MemoryUse {
   if (process.platform !== 'linux') return { privateBytes: processMemoryBytes(pids), sharedBytes: 0 };
   // Read first, because a child may be gone right after it was measured.
-  const lenders = new Map(pids.map((pid) => [pid, lenderOf(pid, newcomers)]));
+  const lenders = new Map(pids.map((pid) => [pid, lenderOf(pid, newPids)]));
   const shown = new Map(pids.map((pid) => [pid, proportionalUse(pid)]));
   const uses = [...shown].map(([pid, use]) => beyond(use, shown.get(lenders.get(pid) ?? 0)));
   return {
@@ -47,10 +47,10 @@ export function proportionalMemory(pids: readonly number[], newcomers: ReadonlyS
   };
 }
 
-/** Its parent, if it may be showing the memory of that. */
-function lenderOf(pid: number, newcomers: ReadonlySet<number>): number | undefined {
+/** Returns the process's parent, if the process may be showing that parent's memory as its own. */
+function lenderOf(pid: number, newPids: ReadonlySet<number>): number | undefined {
   const parent = readProcess(pid)?.parent;
-  return parent !== undefined && (newcomers.has(pid) || isInVfork(pid, parent)) ? parent : undefined;
+  return parent !== undefined && (newPids.has(pid) || isInVfork(pid, parent)) ? parent : undefined;
 }
 
 function beyond(use: MemoryUse, other: MemoryUse | undefined): MemoryUse {
@@ -60,7 +60,9 @@ function beyond(use: MemoryUse, other: MemoryUse | undefined): MemoryUse {
   };
 }
 
-/** `statm` would count pages, whose size depends on the kernel. Emulated kernels may lack `RssAnon`. */
+/**
+ * Reads `status`, because `statm` counts pages, whose size depends on the kernel. Emulated kernels may lack `RssAnon`.
+ */
 function residentUse(pid: number): MemoryUse {
   const bytesOf = statusOf(pid);
   return {
@@ -84,7 +86,10 @@ function statusOf(pid: number): ReturnType<typeof sizesIn> {
   return first;
 }
 
-/** A process can close this file to us, and kernels before 5.3 lack its fields. Then the upper bound counts. */
+/**
+ * Falls back to the upper bound if a process has made `smaps_rollup` unreadable, or if a kernel before 5.3 lacks its
+ * fields.
+ */
 function proportionalUse(pid: number): MemoryUse {
   const bytesOf = sizesIn(`/proc/${pid}/smaps_rollup`);
   const anonymous = bytesOf('Pss_Anon');

@@ -1,3 +1,4 @@
+/** Lists the host's mounts, and checks which one a path lies on. */
 import { readFileSync } from 'node:fs';
 
 export interface Mount {
@@ -6,7 +7,10 @@ export interface Mount {
   readonly type: string;
 }
 
-/** Inner mounts come last. It touches no mount, so a hung one cannot block it. The list is empty without /proc. */
+/**
+ * Lists the mounts, with inner ones last. It touches no mount, so a hung one cannot block it. The list is empty without
+ * /proc.
+ */
 export function listMounts(): Mount[] {
   try {
     const lines = readFileSync('/proc/self/mounts', 'utf8').trimEnd().split('\n');

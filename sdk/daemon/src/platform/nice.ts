@@ -6,7 +6,10 @@ import { systemProgram } from './system-folders.js';
 /** The absolute path of `nice`, where there is one. */
 export const NICE = systemProgram('nice');
 
-/** The command under `nice`, which acts before the first thread or child exists. A later call would miss those. */
+/**
+ * Wraps a command in `nice`, which acts before the first thread or child exists. Lowering the priority later would miss
+ * those.
+ */
 export function niced(
   file: string,
   args: readonly string[],

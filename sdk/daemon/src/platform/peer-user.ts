@@ -1,6 +1,7 @@
 /**
  * Asks the kernel which user is at the other end of a Unix socket. Node cannot, so a fixed Perl script gets the socket
- * as descriptor 3. It neither reads nor writes it. Every doubt ends in a problem, never in a user id.
+ * as descriptor 3. The script neither reads from nor writes to the socket. Any doubtful result is reported as a
+ * problem, never as a user id.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -26,7 +27,9 @@ const DEFAULT_OVERFLOW_UID = 65_534;
 const MAX_ANSWER_CHARS = 16;
 
 /**
- * @param socket paused, and left so. `'pipe'` makes a socket whose peer is this process, for a self-test.
+ *
+ * Looks up the user of a socket's peer.
+ * @param socket must be paused, and stays paused. `'pipe'` makes a socket whose peer is this process, for a self-test.
  * @param perl only from the system's folders, because whoever supplies it decides who is the owner
  */
 export function lookUpPeer(

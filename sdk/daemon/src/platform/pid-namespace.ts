@@ -1,4 +1,7 @@
-/** A stored pid means something only in its own PID namespace. In another, such as a container, it looks ended. */
+/**
+ * Identifies the PID namespace. A stored pid is valid only in its own, and in another, such as a container, its process
+ * seems to have ended.
+ */
 import { readlinkSync } from 'node:fs';
 
 /** The number of the namespace in which this process knows others by their pids. Empty without /proc. */
@@ -10,7 +13,7 @@ export function pidNamespace(): string {
   }
 }
 
-/** False if the namespace was not stored, as by earlier releases. */
+/** Whether a stored namespace differs from this process's. It is false if none was stored, as by earlier releases. */
 export function isOtherPidNamespace(stored: string | undefined): boolean {
   return stored !== undefined && stored !== pidNamespace();
 }

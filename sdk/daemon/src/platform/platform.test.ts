@@ -23,7 +23,7 @@ afterEach(() => {
 });
 
 describe.runIf(requires('linux', 'program:ps')).each(['linux', 'darwin'] as const)('as on %s', (platform) => {
-  it('a process keeps its mark in another time zone and language, and its memory is counted', async () => {
+  it('a process keeps its fingerprint in another time zone and language, and its memory is counted', async () => {
     const script = `globalThis.kept = Buffer.alloc(${128 * MIB}, 1); console.log(); process.stdin.resume()`;
     const child = spawn(process.execPath, ['-e', script], { detached: true });
     scope.defer('child', () => void child.kill());

@@ -12,7 +12,7 @@ export function readProcFile(pid: number, name: 'stat' | 'environ'): string {
   try {
     for (let text = ''; ; ) {
       const length = readSync(descriptor, buffer, 0, buffer.length, null);
-      // It is one short line, which the kernel gives at once.
+      // `stat` is one short line, which a single read returns whole.
       if (name === 'stat') return buffer.toString('utf8', 0, length);
       if (length === 0) return text;
       text += buffer.toString('latin1', 0, length);

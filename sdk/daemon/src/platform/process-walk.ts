@@ -1,10 +1,10 @@
-/** Which processes of a table belong to one program. */
+/** Finds the processes of a table that belong to one program. */
 import type { ProcessFacts } from './processes.js';
 
 /**
- * The leader's group, the marked processes, those seen before, and all their descendants.
+ * Returns the leader's group, the marked processes, those seen before, and all their descendants.
  * @param tree its `seen` has start times by pid, and is updated
- * @param isApart tells which children belong to nobody
+ * @param isApart returns true for a child that is not part of the tree
  */
 export function walkProcessTree(
   tree: { readonly leader: number | undefined; readonly seen: Map<number, string> },

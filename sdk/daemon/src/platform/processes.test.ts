@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { processesWithVariable } from './environments.js';
 import { isProcessAlive, processMark } from './processes.js';
 
-test('this process runs, and its mark stays the same; a process that is gone has none', async () => {
+test('this process runs, and its fingerprint stays the same; a process that is gone has none', async () => {
   expect(isProcessAlive(process.pid)).toBe(true);
   expect(processMark(process.pid)).toMatch(/^\w+$/);
   expect(processMark(process.pid)).toBe(processMark(process.pid));
@@ -14,7 +14,7 @@ test('this process runs, and its mark stays the same; a process that is gone has
   expect([isProcessAlive(Number(child.pid)), processMark(Number(child.pid))]).toEqual([false, null]);
 });
 
-test('one that its parent has not collected does not run', async () => {
+test('a zombie process does not count as running', async () => {
   // The shell becomes `sleep`, which collects nobody.
   const parent = spawn('sh', ['-c', 'true & echo $!; exec sleep 30'], { stdio: ['ignore', 'pipe', 'inherit'] });
   const [line] = (await once(parent.stdout, 'data')) as [Buffer];

@@ -1,7 +1,7 @@
 /**
- * Checks whether a process of this host runs. Its mark distinguishes it from a later process with the same id. A
- * process that has ended, but was not collected by its parent, does not run. A file that names a process should hold
- * its mark too: compare both before you send a signal.
+ * Checks whether a process of this host runs. Its mark, a fingerprint made of its start time, distinguishes it from a
+ * later process with the same id. A zombie, which has ended but was not collected by its parent, does not run. A file
+ * that names a process should hold its mark too, and both must be compared before a signal is sent.
  */
 import { readdirSync, readlinkSync } from 'node:fs';
 import { basename, isAbsolute } from 'node:path';
@@ -23,11 +23,11 @@ export interface ProcessFacts {
   readonly group: number;
   /** Always 1 without /proc. */
   readonly threads: number;
-  /** Its mark. */
+  /** The process's start time, which is its mark. */
   readonly start: string;
-  /** False for one that has ended and was not collected by its parent. It still occupies its number. */
+  /** False for a zombie, which has ended but still occupies its pid. */
   readonly isAlive: boolean;
-  /** It waits for SIGCONT. */
+  /** Whether the process is stopped, and waits for SIGCONT. */
   readonly isStopped?: boolean;
 }
 
@@ -116,7 +116,7 @@ function rowsOfProc(pids: readonly number[]): Row[] {
 }
 
 function rowsOfPs(pids?: readonly number[]): Row[] {
-  // `comm` is the first word of the command line, which takes ps a system call for each process.
+  // Request `comm` only for specific pids, because it costs ps a system call for each process.
   const columns = ['pid', 'ppid', 'pgid', 'state', 'lstart', ...(pids === undefined ? [] : ['comm'])];
   return ps(columns, pids).map(([pid, parent, group, state = '', ...words]) => ({
     pid: Number(pid),

@@ -6,7 +6,7 @@ export function ps(columns: readonly string[], pids?: readonly number[]): string
   return psLines(columns, pids).map((line) => line.trim().split(/\s+/));
 }
 
-/** The same rows as they were printed. */
+/** Like {@link ps}, but returns each row as it was printed. */
 export function psLines(
   columns: readonly string[],
   pids?: readonly number[],

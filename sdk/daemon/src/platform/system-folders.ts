@@ -1,4 +1,4 @@
-/** Where the system's own tools are. `PATH` never comes first: any project folder or shim may be on it. */
+/** Finds the system's own tools. `PATH` never comes first, because any project folder or shim may be on it. */
 import { userInfo } from 'node:os';
 import { programProblem } from './programs.js';
 
@@ -29,7 +29,7 @@ export function systemPath(): string {
   return [...systemFolders(), ...(own ? [own] : [])].join(':');
 }
 
-/** From the user database, because `sudo` may keep another user's `HOME`. */
+/** Lists the user's Nix profiles. It reads the user database, because `sudo` may keep another user's `HOME`. */
 function userProfiles(): string[] {
   try {
     const { username, homedir } = userInfo();

@@ -95,7 +95,10 @@ export function containerRunOf(command: ClientCommand, owner: ContainerOwner): C
   return { program, argv: argv.toSpliced(at + 1, 0, '--label', label), cwd, env, label };
 }
 
-/** The path alone would not do: hosts on other machines, or in containers, can share both it and an engine. */
+/**
+ * Identifies this host. The path alone is not enough, because hosts on other machines or in containers can share both
+ * it and a container engine.
+ */
 function hostIdentity(stateDir: string | undefined): unknown[] {
   const sources = [
     hostname,
@@ -176,7 +179,10 @@ async function awaitScript(
   }
 }
 
-/** The engine finishes a creation even if its client has gone. That is worth a wait only if it would block a name. */
+/**
+ * Waits briefly for a container that the engine is still creating after its client has gone. That matters only if it
+ * would block a `--name`.
+ */
 async function appearsLate(run: ContainerRun, clientMs: number | undefined, signal: AbortSignal): Promise<boolean> {
   const hasName = run.argv.some((word) => /^--name(?:=|$)/.test(word));
   if (!hasName || clientMs === undefined || clientMs > STARTING_MS) return false;
@@ -206,7 +212,7 @@ function isRunning(state: string): boolean {
 }
 
 async function listStates(run: ContainerRun, signal: AbortSignal): Promise<string[]> {
-  // In a session of its own, it gets neither the terminal's Ctrl-C nor the low CPU share of this process's session.
+  // Detach the script, so that it gets neither the terminal's Ctrl-C nor the low CPU share of this process's session.
   const script = spawn('/bin/sh', scriptArgs(LIST_SCRIPT, run), { env: run.env, detached: true });
   const timeout = AbortSignal.timeout(ENGINE_TIMEOUT_MS);
   const closed = once(script, 'close', { signal: AbortSignal.any([signal, timeout]) });

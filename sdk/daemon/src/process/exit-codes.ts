@@ -1,6 +1,6 @@
 /**
- * The exit codes of every daemon and command. Scripts and service managers depend on them, so they never change their
- * meaning.
+ * Defines the exit codes of every daemon and command. Scripts and service managers depend on them, so they never change
+ * their meaning.
  */
 export const ExitCode = {
   /** Done, or healthy. */
@@ -11,7 +11,7 @@ export const ExitCode = {
   notRunning: 3,
   /** It runs, but is not healthy or not ready. */
   unhealthy: 4,
-  /** Another one runs already: its lock is held. */
+  /** Another instance is already running, and holds the lock. */
   alreadyRunning: 5,
   timedOut: 6,
   /** `doctor` found something that must be repaired. */

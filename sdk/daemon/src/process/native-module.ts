@@ -1,6 +1,6 @@
 /**
- * SQLite is a native module. Its package can be there without the binary: npm ran no install scripts, or Node was
- * changed afterwards. The binary can also be too new for the system's C libraries.
+ * Explains why SQLite's native module cannot be loaded. Its package can be installed without the binary: npm ran no
+ * install scripts, or Node was changed afterwards. The binary can also be too new for the system's C libraries.
  */
 import { INSTALL_HINT } from '../install-hint.js';
 import { Refusal } from './refusal.js';
@@ -20,7 +20,10 @@ function fixFor(reason: string): string {
   return `install reelhost again with Node 22.14 or newer (this is ${process.versions.node}), or with a C++ compiler and npm's --ignore-scripts=false; ${INSTALL_HINT}`;
 }
 
-/** Shows a missing binary before anything else happens. @throws NativeModuleError */
+/**
+ * Opens an empty database, so that a missing binary is reported before anything else happens.
+ * @throws NativeModuleError
+ */
 export function tryNativeModule(open: (path: string) => { close(): unknown }): void {
   try {
     open(':memory:').close();

@@ -1,4 +1,7 @@
-/** Why a daemon does not start, or leaves something untouched. The message names the cure, the code is for programs. */
+/**
+ * Says why a daemon does not start, or leaves something untouched. The message has a hint, and the code is for
+ * programs.
+ */
 export class Refusal extends Error {
   override readonly name: string = 'Refusal';
   constructor(

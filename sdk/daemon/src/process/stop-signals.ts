@@ -1,6 +1,6 @@
 /**
- * The signals that ask a daemon to stop: SIGTERM, SIGINT, and SIGHUP, which a closing terminal sends. A daemon started
- * with `nohup` ignores SIGHUP.
+ * Handles the signals that ask a daemon to stop: SIGTERM, SIGINT, and SIGHUP, which a closing terminal sends. A daemon
+ * started with `nohup` ignores SIGHUP.
  *
  * A closed terminal must not crash the process either. At its end, Node restores the settings of the terminal it
  * started on and aborts when that fails, so the descriptors of a lost terminal are closed first.
@@ -14,10 +14,10 @@ const STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
 const SAME_REQUEST_MS = 250;
 
 /**
- * Calls `stop` for each signal that asks this process to end; a second call means: stop now. Returns
- * a function that ends this. SIGHUP never hurries: the system sends one when a terminal closes, and its shell another.
- * A SIGTERM that comes together with it does not hurry either.
- * While `isReload` returns true, SIGHUP is left to the caller's own listener.
+ * Calls `stop` for each signal that asks this process to end. A second call means a forced stop. SIGHUP never forces a
+ * stop, because a closing terminal causes two, one from the system and one from the shell. Neither does a SIGTERM that
+ * comes together with it. While `isReload` returns true, SIGHUP is left to the caller's own listener.
+ * @returns a function that removes the listeners
  */
 export function onStopSignal(stop: (signal: NodeJS.Signals) => void, isReload?: () => boolean): () => void {
   let mayHangUp = !isHangUpIgnored();
@@ -35,7 +35,7 @@ export function onStopSignal(stop: (signal: NodeJS.Signals) => void, isReload?: 
     stop(signal);
   };
   for (const signal of STOP_SIGNALS) process.on(signal, onSignal);
-  // Stays to the very end: the terminal may be lost at any time.
+  // This listener is never removed, because the terminal may be lost at any time.
   process.once('exit', closeLostTerminal);
   return () => {
     for (const signal of STOP_SIGNALS) process.off(signal, onSignal);
@@ -43,9 +43,9 @@ export function onStopSignal(stop: (signal: NodeJS.Signals) => void, isReload?: 
 }
 
 /**
- * Whether this process was started with SIGHUP ignored. Node resets that at its start, so the traces are read: the
- * shell names `nohup` in `_`, `nohup` makes a terminal's standard input unreadable, and a parent that ignores the
- * signal has passed this on.
+ * Whether this process was started with SIGHUP ignored. Node resets that at its start, so this checks for indirect
+ * signs: the shell names `nohup` in `_`, `nohup` makes a terminal's standard input unreadable, and a parent that
+ * ignores the signal has passed this on.
  */
 function isHangUpIgnored(): boolean {
   if (basename(process.env['_'] ?? '') === 'nohup') return true;

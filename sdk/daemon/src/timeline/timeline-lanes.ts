@@ -1,7 +1,7 @@
 /** Draws work as bars in lanes over a stretch of time, as SVG. */
 import { escapeHtml, opClass } from './timeline-markup.js';
 
-/** `left` is the room for the lanes' names. */
+/** `left` is the space for the lanes' names. */
 interface Layout {
   readonly width: number;
   readonly left: number;
@@ -108,10 +108,11 @@ function bar(span: Span, layout: Layout, x: (at: number) => number, y: number): 
   const width = Math.max(1.5, Math.min(x(span.to), layout.width - RIGHT) - left - 0.5);
   const ms = span.to - span.from;
   const took = tookText(ms);
-  const room = Math.floor((width - 12) / LETTER);
+  const maxLetters = Math.floor((width - 12) / LETTER);
   const full = `${span.label} · ${took}`;
   const text =
-    [full, span.label].find((one) => one.length <= room) ?? (room >= 5 ? `${span.label.slice(0, room - 1)}…` : '');
+    [full, span.label].find((one) => one.length <= maxLetters) ??
+    (maxLetters >= 5 ? `${span.label.slice(0, maxLetters - 1)}…` : '');
   const shown =
     text === '' ? '' : `<text class="bar" x="${(left + 6).toFixed(1)}" y="${y + 16}">${escapeHtml(text)}</text>`;
   const title = `${span.lane}: ${span.label}\n${span.op}, ${took}${span.failed ? ', failed' : ''}`;
@@ -132,9 +133,9 @@ function moment(mark: Mark, at: number, laneTop: number, height: number): string
   return `<g class="mark">${title}<circle cx="${x}" cy="${laneTop + LANE_HEIGHT - 7}" r="2.4"/></g>`;
 }
 
-/** Ticks at round times, with at most `most` steps between them. */
-function tickTimes(lengthMs: number, most: number): number[] {
+/** Returns ticks at round times, with at most `maxSteps` steps between them. */
+function tickTimes(lengthMs: number, maxSteps: number): number[] {
   const steps = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 30_000, 60_000, 300_000, 600_000];
-  const step = [...steps, 900_000, 7_200_000].find((ms) => Math.floor(lengthMs / ms) <= most) ?? 21_600_000;
+  const step = [...steps, 900_000, 7_200_000].find((ms) => Math.floor(lengthMs / ms) <= maxSteps) ?? 21_600_000;
   return Array.from({ length: Math.floor(lengthMs / step) + 1 }, (_, at) => at * step);
 }

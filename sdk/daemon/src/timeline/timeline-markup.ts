@@ -1,6 +1,7 @@
 /**
- * The frame of every timeline page: one HTML file without script, font or address. Names and reasons come from
- * strangers, so all text passes {@link escapeHtml}. A policy in the page forbids the browser to load or run anything.
+ * Builds the frame of every timeline page: one HTML file without scripts, fonts or external addresses. Names and
+ * reasons are untrusted, so all text passes {@link escapeHtml}. A policy in the page forbids the browser to load or run
+ * anything.
  */
 import { TIMELINE_STYLE } from './timeline-style.js';
 

@@ -1,20 +1,23 @@
 /**
- * The calls with which a program may begin if it runs from its top. A restarted program that begins with another one
- * continues. Only its first call can decide that: the answer is either a remembered one, or comes from the files as they are.
+ * Tracks the calls with which a program may begin when it runs from its start. A restarted program that begins with any
+ * other call is taken to continue its earlier run. The decision cannot wait for a later call, because the first call
+ * must already get either a remembered result or one from the current files.
  */
 const SENDS_A_FILE = new Set(['stage', 'writeFile']);
 
 export interface FirstCalls {
   readonly first: string;
-  /** Branches that run side by side may send their files in any order. */
+  /**
+   * The calls that sent a file before some other op ran. Any of them may come first, because branches run concurrently.
+   */
   readonly sent: readonly string[];
-  /** No call has used these yet, so a program may continue by sending them again. */
+  /** The calls that sent a file which no later call has used. A program may continue by sending these files again. */
   readonly justSent: readonly string[];
 }
 
 export const NO_CALLS: FirstCalls = { first: '', sent: [], justSent: [] };
 
-/** `name` leaves out content and arguments, which differ with the input. */
+/** Adds a call. `name` identifies it without its content and arguments, which differ with the input. */
 export function withCall(calls: FirstCalls, op: string, name: string): FirstCalls {
   const { sent, justSent } = calls;
   const first = calls.first || name;

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { isMet, MAX_AVOIDED, MAX_SETBACKS, newRecord, nextPlace } from './next-place.js';
+import { isMet, MAX_AVOIDED, MAX_FAILURES, newRecord, nextPlace } from './next-place.js';
 
 const SEEDS = 400;
-const MOST_MOVES = Object.values(MAX_SETBACKS).reduce((sum, limit) => sum + limit);
+const MOST_MOVES = Object.values(MAX_FAILURES).reduce((sum, limit) => sum + limit);
 const opFailed = (code, retryable = false) => ({ type: 'opFailed', op: 'task.t', code, retryable, isTheTask: true });
 /** What a host of each kind does with a job. A good one finishes it. */
 const HOSTS = {
@@ -149,12 +149,12 @@ describe('in the queue', () => {
     expect(queued(retry, ['a'], 1)).toEqual([{ avoid: [], needs: 'working' }]);
   });
 
-  test('a job that has left a busy host for one that was taken meanwhile accepts both', () => {
+  test('a job that left a busy host accepts it again if the other host has become busy too', () => {
     const record = { ...retry, setbacks: [{ kind: 'blocked', runnerId: 'b' }] };
     expect(queued(record, ['a', 'b'], 0)).toEqual([{ avoid: ['a'], needs: 'working' }]);
   });
 
-  test('video work keeps off a runner for a minute', () => {
+  test('video work stops avoiding a runner after a minute without another match', () => {
     expect(queued(newRecord(false), ['a'], 60_000)).toEqual([]);
     expect(queued(newRecord(false), ['a'], 60_001)).toEqual([{ avoid: [], needs: 'nothing' }]);
   });
@@ -166,7 +166,7 @@ test('only the last run of a job that has crashed runs alone', () => {
   expect([first.runsAlone, crash(first.record).runsAlone]).toEqual([false, true]);
 });
 
-test('the exit code 127 does not wait for hosts that are away, but a missing program does', () => {
+test('the exit code 127 does not wait for disconnected hosts, but a missing program does', () => {
   const waits = (event) =>
     nextPlace(newRecord(true), { ...event, tries: 1 }, { runnerId: 'a', avoided: [] }).awaitsAbsent === true;
   expect([waits(HOSTS.exits127), waits(HOSTS.lacksProgram)]).toEqual([false, true]);

@@ -1,18 +1,18 @@
 /**
- * Decides where work goes after a setback, from the record of its earlier ones. session/placement.ts asks the gateway
- * which of the choices has a runner, and carries the decision out.
+ * Decides which runner work moves to after a failure, from the record of its earlier failures. session/placement.ts
+ * asks the gateway which of the choices has a runner, and carries out the decision.
  *
- * Work changes its runner only through this decision, and each kind of setback has a limit, so all work ends. Video work
- * keeps off the runners that it has left. The job of an offered task also prefers runners, and its record outlasts an
- * attempt.
+ * Work changes its runner only through this decision, and each kind of failure has a limit, so all work ends. Video
+ * work avoids the runners that it has left. The job of an offered task also ranks the other runners, and keeps its
+ * record from one attempt to the next.
  */
 import { type Fault, faultOf } from '@reelhost/reelbolt-protocol/faults';
 
-/** The gateway's limit. */
+/** The most runners that the gateway lets one job avoid. */
 export const MAX_AVOIDED = 32;
 
-/** How often one attempt may go on after each kind of setback. */
-export const MAX_SETBACKS = {
+/** How many failures of each kind one attempt may survive. */
+export const MAX_FAILURES = {
   lost: 4,
   /** Hand-backs and evictions say nothing about the work. Further ones count as lost runners. */
   handedBack: 32,
@@ -30,27 +30,27 @@ export const MAX_SETBACKS = {
   blocked: 32,
 } as const;
 
-/** Tries of an op whose error may pass. */
+/** How often one runner tries an op whose error may be transient. */
 const MAX_TRIES = 4;
-/** If only runners that failed the work are left for this long, they get another chance. */
+/** If only avoided runners match queued work for this long, the work stops avoiding them. */
 const AVOIDED_MS = 60_000;
 /** The gateway needs a few seconds to learn that a runner has withdrawn a task. */
 const WITHDRAWN_MS = 2_000;
-/** A new URL helps against these, even if the runner calls them final. */
+/** These errors are retried even if the runner calls them final, because each try gets a new URL. */
 const WITH_A_NEW_URL = ['stage_failed', 'publish_failed'];
 const REFUSALS = ['invalid_args', 'offer_refused'];
 /** A shell's codes for a program that is not executable, or not found. */
 const CANNOT_START = [126, 127];
 
-type Kind = keyof typeof MAX_SETBACKS;
+type Kind = keyof typeof MAX_FAILURES;
 type RunnerId = string | undefined;
 
 export interface PlaceRecord {
   /** The work is a job of an offered task. */
   readonly isTask: boolean;
-  /** Those of this attempt, oldest first. */
+  /** The failures of this attempt, oldest first. */
   readonly setbacks: readonly { readonly kind: Kind; readonly runnerId: RunnerId }[];
-  /** Where earlier attempts have failed, the latest last. */
+  /** The runners on which earlier attempts have failed, oldest first. */
   readonly failedOn: readonly string[];
 }
 
@@ -67,7 +67,7 @@ export interface OpError {
 
 export type PlaceEvent =
   | { readonly type: 'attemptBegan' }
-  /** `unreachableMs`: for so long only avoided runners have matched. */
+  /** `unreachableMs` is how long only avoided runners have matched the work. */
   | { readonly type: 'queued'; readonly unreachableMs: number; readonly isWorking: boolean }
   | { readonly type: 'runnerLost'; readonly isBlameless: boolean }
   | { readonly type: 'runnerLacks' }
@@ -85,20 +85,20 @@ export interface Whereabouts {
 export interface Choice {
   readonly avoid: readonly string[];
   /**
-   * What one of the other runners must be. `connected` includes one that is paused, and `working` one that is busy.
-   * `free` has a free slot, and `ready` also reports that the task can start.
+   * The state that at least one runner outside `avoid` must have. `connected` includes a paused runner, and `working` a
+   * busy one. A `free` runner has a free slot, and a `ready` one also reports that the task can start.
    */
   readonly needs: 'nothing' | 'connected' | 'working' | 'free' | 'ready';
 }
 
 export interface Decision {
-  /** The first one that has a runner is taken. */
+  /** The choices in order of preference. The first one that has a runner is taken. */
   readonly choices: readonly Choice[];
-  /** Without one, the op is tried again where it is, the work stays as it is, or it ends. */
+  /** What happens if no choice has a runner: the op is retried on its runner, nothing changes, or the work ends. */
   readonly otherwise: 'retry' | 'stay' | 'end';
-  /** The record once a choice is taken. A task's job also keeps it if it ends, for its next attempt. */
+  /** The new record, if a choice is taken. A task's job also keeps it for its next attempt if this attempt ends. */
   readonly record: PlaceRecord;
-  /** Before the work ends, it waits for runners that have just left. */
+  /** Whether the work waits for recently disconnected runners before it ends. */
   readonly awaitsAbsent?: boolean;
   /** The pause before a choice that needs nothing, and so may lead to the same runner. */
   readonly delayMs?: number;
@@ -106,7 +106,7 @@ export interface Decision {
   readonly runsAlone?: boolean;
 }
 
-/** What the gateway says about the runners that a choice leaves. */
+/** What the gateway reports about the runners that a choice does not avoid. */
 export interface Outlook {
   readonly reason: string;
   readonly freeSlots: number;
@@ -130,7 +130,7 @@ export function nextPlace(record: PlaceRecord, event: PlaceEvent, at: Whereabout
     case 'taskBlocked':
       return decide(record, 'blocked', at, (next) => whileBlocked(next, at), 'stay');
     case 'taskFailed':
-      // The code may be the task's own answer, which must not wait for any host that happens to be away.
+      // The exit code may be the task's own result, so the job does not wait for disconnected hosts before it fails.
       return decide(record, CANNOT_START.includes(event.exitCode) ? 'suspect' : 'input', at, (next) =>
         preferences(next, 'connected'),
       );
@@ -146,21 +146,21 @@ export function isMet({ needs }: Choice, { reason, freeSlots, readyRunners = 0 }
 }
 
 export function countOf({ setbacks }: PlaceRecord, kind: Kind): number {
-  return setbacks.filter((setback) => setback.kind === kind).length;
+  return setbacks.filter((failure) => failure.kind === kind).length;
 }
 
 const FAULTS: readonly Kind[] = ['host', 'suspect', 'unsuited', 'lacking'];
-/** The attempt returns to such a runner only if nothing else is left. */
+/** An attempt returns to a runner with one of these failures only if no other runner is left. */
 const BARRING: readonly Kind[] = [...FAULTS, 'refused'];
-const FAILURES: readonly Kind[] = ['crashed', 'lost', 'input'];
+const RUN_FAILURES: readonly Kind[] = ['crashed', 'lost', 'input'];
 
 function beginAttempt(earlier: PlaceRecord): Decision {
-  const failedOn = latest([...earlier.failedOn, ...runnersOf(earlier, [...FAULTS, ...FAILURES])]);
+  const failedOn = latest([...earlier.failedOn, ...runnersOf(earlier, [...FAULTS, ...RUN_FAILURES])]);
   const record = { ...earlier, setbacks: [], failedOn };
   return { record, choices: preferences(record, 'nothing'), otherwise: 'stay' };
 }
 
-/** The avoided runners only become fewer, so one wait has few orders. */
+/** Loosens a queued order. The list of avoided runners only shrinks, so one wait creates few orders. */
 function whileQueued(record: PlaceRecord, unreachableMs: number, isWorking: boolean, at: Whereabouts): Decision {
   const stay = { record, otherwise: 'stay' } as const;
   if (unreachableMs > AVOIDED_MS) return { ...stay, choices: [{ avoid: [], needs: 'nothing' }] };
@@ -173,7 +173,7 @@ function whileQueued(record: PlaceRecord, unreachableMs: number, isWorking: bool
 }
 
 function afterLoss(record: PlaceRecord, isBlameless: boolean, at: Whereabouts): Decision {
-  const isExcused = isBlameless && countOf(record, 'handedBack') < MAX_SETBACKS.handedBack;
+  const isExcused = isBlameless && countOf(record, 'handedBack') < MAX_FAILURES.handedBack;
   // A runner that loses the same work twice may share its key with another host.
   const isAgain = !isExcused && at.runnerId !== undefined && runnersOf(record, ['lost']).includes(at.runnerId);
   const anywhere: Choice = { avoid: at.avoided, needs: 'nothing' };
@@ -188,7 +188,7 @@ function afterTaskError(record: PlaceRecord, { op, code, isTheTask }: OpError, a
   if (code === 'unsupported_op') return { ...decide(record, 'withdrawn', at, anywhere), delayMs: WITHDRAWN_MS };
   if (code === 'executor_lost') {
     const decision = decide(record, 'crashed', at, anywhere);
-    return { ...decision, runsAlone: countOf(decision.record, 'crashed') === MAX_SETBACKS.crashed };
+    return { ...decision, runsAlone: countOf(decision.record, 'crashed') === MAX_FAILURES.crashed };
   }
   if (!REFUSALS.includes(code)) return undefined;
   return decide(record, 'refused', at, (next) => [
@@ -201,10 +201,10 @@ function afterError(record: PlaceRecord, error: OpError, at: Whereabouts): Decis
   const { op, code, retryable, tries } = error;
   const fault = faultOf(error);
   const isLast = tries >= MAX_TRIES || !(retryable || WITH_A_NEW_URL.includes(code));
-  // A move repeats all earlier steps, so a fault that may pass gets its retries first.
-  const isLasting = isLast || fault === 'host' || code === 'disk_full';
-  // `runnerLacks` has looked for a runner with a missing op already.
-  if (isLasting && op !== 'close' && code !== 'unsupported_op') return afterFault(record, fault, isLast, at);
+  // Moving repeats all earlier steps, so a fault that may be transient is first retried on the same runner.
+  const isPersistent = isLast || fault === 'host' || code === 'disk_full';
+  // `unsupported_op` causes no move here, because the event `runnerLacks` has already searched for another runner.
+  if (isPersistent && op !== 'close' && code !== 'unsupported_op') return afterFault(record, fault, isLast, at);
   return { record, choices: [], otherwise: isLast ? 'end' : 'retry' };
 }
 
@@ -216,7 +216,7 @@ function afterFault(record: PlaceRecord, fault: Fault, isLast: boolean, at: Wher
 
 /** The job returns to a runner where it has waited only if that runner reports that the task can start. */
 function whileBlocked(record: PlaceRecord, { runnerId }: Whereabouts): Choice[] {
-  const bad = [...record.failedOn, ...runnersOf(record, [...FAILURES, ...BARRING])];
+  const bad = [...record.failedOn, ...runnersOf(record, [...RUN_FAILURES, ...BARRING])];
   return [
     { avoid: latest([...bad, ...runnersOf(record, ['blocked'])]), needs: 'free' },
     { avoid: latest([...bad, runnerId]), needs: 'ready' },
@@ -224,16 +224,16 @@ function whileBlocked(record: PlaceRecord, { runnerId }: Whereabouts): Choice[] 
 }
 
 /**
- * The choices of a task's job, from the best to the last resort. It prefers a runner where nothing has happened to it,
- * then one where it has not failed, then one where it did not fail last.
+ * Lists the choices of a task's job, from the best to the last resort. The job prefers a runner where it has had no
+ * problem, then one where it has not failed, then any but the runner of its last failure.
  */
 function preferences(record: PlaceRecord, last: Choice['needs'], passing: readonly Kind[] = ['withdrawn']): Choice[] {
   const barred = runnersOf(record, BARRING);
-  const failed = latest([...record.failedOn, ...runnersOf(record, FAILURES)]);
+  const failed = latest([...record.failedOn, ...runnersOf(record, RUN_FAILURES)]);
   const preferred = [[...runnersOf(record, passing), ...failed], failed, failed.slice(-1)]
     .map((shunned) => latest([...shunned, ...barred]))
     .filter((avoid, at, all) => avoid.length > (all[at + 1] ?? barred).length);
-  // A runner that was barred and has got the job again is the one to wait for.
+  // If a barred runner has received the job again, the last resort does not avoid that runner.
   const current = last === 'nothing' ? record.setbacks.at(-1)?.runnerId : undefined;
   return [
     ...preferred.map((avoid): Choice => ({ avoid, needs: 'working' })),
@@ -241,7 +241,7 @@ function preferences(record: PlaceRecord, last: Choice['needs'], passing: readon
   ];
 }
 
-/** Notes the setback. Beyond its limit there is no choice. */
+/** Records a failure and lists the choices. There are none once its kind of failure has exceeded its limit. */
 function decide(
   before: PlaceRecord,
   kind: Kind,
@@ -250,7 +250,7 @@ function decide(
   otherwise: Decision['otherwise'] = 'end',
 ): Decision {
   const record = { ...before, setbacks: [...before.setbacks, { kind, runnerId }] };
-  return { record, otherwise, choices: countOf(record, kind) > MAX_SETBACKS[kind] ? [] : choose(record) };
+  return { record, otherwise, choices: countOf(record, kind) > MAX_FAILURES[kind] ? [] : choose(record) };
 }
 
 function elsewhere({ avoided, runnerId }: Whereabouts): Choice {
@@ -261,7 +261,7 @@ function runnersOf({ setbacks }: PlaceRecord, kinds: readonly Kind[]): string[] 
   return latest(setbacks.filter(({ kind }) => kinds.includes(kind)).map(({ runnerId }) => runnerId));
 }
 
-/** Each runner once, at its last place, and no more than an order can avoid. */
+/** Keeps only the last occurrence of each runner, and at most as many runners as an order can avoid. */
 function latest(ids: readonly RunnerId[]): string[] {
   const known = ids.filter((id) => id !== undefined);
   return known.filter((id, at) => known.lastIndexOf(id) === at).slice(-MAX_AVOIDED);

@@ -1,4 +1,6 @@
-/** What a run knows about the run before it, and what follows from that. Only `decide` in restart.ts makes a new state. */
+/**
+ * Defines what a run knows about the run before it, with queries on that state. Only `decide` in restart.ts changes it.
+ */
 import { type FirstCalls, NO_CALLS } from './first-calls.js';
 
 /**
@@ -28,16 +30,16 @@ export interface Steps {
 export interface JobLog extends Steps {
   readonly jobId: string;
   readonly isRebuilt: boolean;
-  /** Whether the two lists are whole. */
+  /** Whether `inherited` and `opIds` are complete, so that a later run can repeat them. */
   readonly isRepeatable: boolean;
-  /** Whether the session has been brought to where the program is. */
+  /** Whether the session has been restored to the point that the program has reached. */
   readonly isRestored: boolean;
 }
 
 /** What a run leaves to the next one. The fields are a stored format. */
 export interface RunLog extends JobLog {
   readonly request: string;
-  /** Those of the last run from the top, and of later ones that found nothing to continue with. */
+  /** The first calls of the last run from the program's start, and of later runs that found nothing to continue. */
   readonly firstCalls: readonly string[];
 }
 
@@ -53,12 +55,12 @@ export interface Work {
 export interface RestartState {
   readonly mode: Mode;
   readonly work: Work;
-  /** The log that this run found. Work that ends removes its log, so this is one of an interrupted run. */
+  /** The log that this run found. It comes from an interrupted run, because work that ends removes its log. */
   readonly earlier: RunLog | undefined;
   readonly calls: FirstCalls;
   /** The earlier run's first calls, if this run has set out to continue it. */
   readonly keptCalls: readonly string[];
-  /** Undefined until the run has a job that it may use. */
+  /** The log of the current job. It is undefined until the run has a job that it may use. */
   readonly job: JobLog | undefined;
   /** What the earlier run did in this job, and this run has not reached. */
   readonly ahead: Steps;
@@ -74,11 +76,12 @@ export interface RestartState {
   readonly wasEvicted: boolean;
 }
 
-/** How a session gets to where the program is. */
+/** How a session is restored to the point that the program has reached. */
 export interface Restoration {
   /**
-   * The earlier run's files. The program wants them, and they are `inSession`, `inJournal` or `lost`. Or it must not see
-   * them, so they are `unwanted`. `settled`: there is no earlier run, or this one repeats it in its session.
+   * The state of the earlier run's files. If the program needs them, they are `inSession`, `inJournal` or `lost`. If it
+   * must not see them, they are `unwanted`. `settled` means that the run is unlogged, or repeats the earlier run in its
+   * session.
    */
   readonly earlierFiles: 'inSession' | 'inJournal' | 'lost' | 'unwanted' | 'settled';
   /** Whether the job replaces the session of an earlier run, or an evicted one, so that commands run again too. */

@@ -1,10 +1,10 @@
 /**
  * Decides what a restarted program gets: either remembered results or the files as they are, never both. restart/op-log.ts
- * observes, and carries the decisions out.
+ * supplies the inputs and carries out the decisions.
  *
- * A program that repeats its calls may use the earlier session only while it follows the log: that session's files are those
- * of the last op that ran, whichever results the runner still remembers. One that continues takes those files, and all its
- * ops run.
+ * A program that repeats its calls may use the earlier session only while it follows the log: that session's files are
+ * those of the last op that ran, whichever results the runner still remembers. A program that continues takes those
+ * files, and its ops run.
  *
  *     undecided ─┬─▶ fresh ──▶ repeating ──▶ overtaking ──▶ fresh
  *                └─▶ continuing ─┬─▶ inSession
@@ -33,38 +33,38 @@ export type RestartInput =
       readonly earlier?: RunLog | undefined;
     }
   | { readonly type: 'sessionOpened' | 'journalDropped' | 'sessionRestored' | 'closeBegun' }
-  /** `hash` is that of `digest` and of the id of the op before it. */
+  /** `hash` covers `digest` and the id of the previous op. */
   | { readonly type: 'stepAsked'; readonly digest: string; readonly hash: string }
   | { readonly type: 'stepFinished'; readonly outcome: Outcome; readonly bytes: number }
   | { readonly type: 'jobLost'; readonly why: string; readonly isEviction: boolean }
   | { readonly type: 'jobGivenUp'; readonly why: string };
 
 export type Answer =
-  /** The run must not use this job, or not any longer. */
+  /** The run must not use this job, or must stop using it. */
   | { readonly type: 'startOver' }
   /** The run takes over this job of the earlier run, with its log. */
   | { readonly type: 'resume' }
   | { readonly type: 'inherit'; readonly outcome: Outcome }
-  /** Without an id, the op gets one that no runner remembers. */
+  /** Sends the op. Without an `opId` it gets a random id, for which no runner has a remembered result. */
   | { readonly type: 'send'; readonly opId: string | undefined };
 
 export interface LogWrite {
   readonly log: RunLog;
   /** Only a new job begins a log. Otherwise a log that was given up stays absent. */
   readonly isNewJob: boolean;
-  /** Whether the stored log may list ops of this session. If so, it must not outlast a write that fails. */
+  /** Whether the stored log may list ops of this session. If so, that log must be removed when this write fails. */
   readonly hasOps: boolean;
 }
 
 export interface Decision {
   readonly state: RestartState;
   readonly warnings?: readonly string[];
-  /** Must be in the store before the answer is acted on. */
+  /** The log that must be stored before the answer is acted on. */
   readonly write?: LogWrite;
   readonly answer?: Answer;
 }
 
-/** A restart reads the whole log. A runner that keeps fewer results answers `op_expired`. */
+/** Limits the log, because a restart reads all of it. A runner that keeps fewer results answers `op_expired`. */
 export const MAX_LOGGED_OPS = 10_000;
 export const MAX_INHERITED_BYTES = 1024 ** 2;
 const START_OVER: Answer = { type: 'startOver' };
@@ -88,7 +88,7 @@ export function decide(state: RestartState, input: RestartInput): Decision {
     case 'sessionRestored': {
       // A later run may continue in this session, but may not repeat the log of one that has continued.
       const restored = withJob(state, { isRestored: true });
-      // Otherwise the next op writes the log.
+      // A run that is still logging ops needs no write here, because its next op writes the log.
       return continues(state) || state.job?.isRepeatable === false ? stopLogging(restored) : { state: restored };
     }
     case 'closeBegun':
@@ -106,7 +106,7 @@ export function decide(state: RestartState, input: RestartInput): Decision {
   }
 }
 
-/** The only place where a program's wish is read from `onRestart`, or guessed from its first call. */
+/** Decides whether the run repeats or continues the earlier one, from `onRestart` or else from its first call. */
 function firstJob(before: RestartState, jobId: string, isNew: boolean, earlier: RunLog | undefined): Decision {
   const { onRestart, hasJournal } = before.work;
   const isGuess = onRestart === undefined && earlier !== undefined && !earlier.firstCalls.includes(before.calls.first);
@@ -188,7 +188,7 @@ function withJob(state: RestartState, change: Partial<JobLog>): RestartState {
   return { ...state, job: state.job && { ...state.job, ...change } };
 }
 
-/** A later run can then continue in this job, but not repeat it. */
+/** Empties the list of logged ops. A later run can then continue in this job, but cannot repeat it. */
 function stopLogging(state: RestartState, isNewJob = false): Decision {
   return written(withJob(state, { ...NO_STEPS, isRepeatable: false }), isNewJob);
 }

@@ -1,4 +1,7 @@
-/** Encodes chunks on a fleet. Each attempt is a job that stages one part, runs ffmpeg and publishes. This host verifies. */
+/**
+ * Encodes chunks on a fleet. Each attempt is a job that stages one part of the input, runs ffmpeg and publishes the
+ * chunk, which this host then verifies.
+ */
 import { randomUUID } from 'node:crypto';
 import { readdir, rm } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
@@ -34,16 +37,19 @@ interface CutPart {
   readonly shiftSec: number;
 }
 
-/** More would only delay the first parts, for which runners wait. */
+/** More concurrent cuts would only delay the first parts, for which runners are waiting. */
 const CUTS_AT_ONCE = 2;
-/** For runners of another gateway replica. Newer releases accept the old options, or the runner translates them. */
+/**
+ * The version assumed for a runner that this gateway replica does not list. Newer releases of ffmpeg accept the old
+ * options, or the runner translates them.
+ */
 const OLDEST_FFMPEG = '4.4';
 const ENCODE = 'encode';
 
 export class FleetChunkRunner implements PipelineRunner {
   readonly #group: JobGroup;
   readonly #names: SessionNames;
-  /** With the filters' files under their names in the session. */
+  /** The plan, in which the files that filters use have their names in the session. */
   readonly #plan: ChunkPlan;
   readonly #stamp: string;
   readonly #cuts: Promise<unknown>[] = [];
@@ -93,7 +99,10 @@ export class FleetChunkRunner implements PipelineRunner {
     }
   }
 
-  /** A download gets its name only when it is complete. Unusable ones are removed. */
+  /**
+   * Verifies downloaded chunks that are missing from `recorded`, and removes unusable ones. A download gets its name
+   * only when it is complete.
+   */
   async recover(recorded: readonly LoggedChunk[]): Promise<LoggedChunk[]> {
     const { workDir, signal } = this.options;
     const known = new Set(recorded.map(({ file }) => file));
@@ -128,7 +137,10 @@ export class FleetChunkRunner implements PipelineRunner {
     return await verifyPart(this.#plan, chunk, output, this.#ffprobe(signal));
   }
 
-  /** Wrong frames or a failure may be the fault of one runner's ffmpeg, so a second runner tries. */
+  /**
+   * Encodes and verifies a chunk. After a failure or wrong frames a second runner tries, because the first one's ffmpeg
+   * may be at fault.
+   */
   async #verified(attempt: Attempt, part: CutPart, file: string, isLastTry = false): Promise<LoggedChunk> {
     const { chunk, signal } = attempt;
     const path = join(this.options.workDir, file);
@@ -159,7 +171,7 @@ export class FleetChunkRunner implements PipelineRunner {
       output: `chunk.${plan.chunkExtension}`,
       partShiftSec: part.shiftSec,
     };
-    // From the limit a runner computes its percentage. The spare frame lets the verification see a surplus.
+    // A runner computes its percentage from the frame limit. One spare frame lets the verification detect a surplus.
     const limit =
       plan.repeatsLastFrame && chunk === plan.chunks.at(-1) ? [] : ['-frames:v', String(frameCount(plan, chunk) + 1)];
     const argvFor = (version = OLDEST_FFMPEG): string[] =>

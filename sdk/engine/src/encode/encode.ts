@@ -1,4 +1,6 @@
-/** `engine.encode`: checks the request, locks its outputs, and lets `@reelhost/chunked` run it on the fleet. */
+/**
+ * Implements `engine.encode`: checks the request, locks its outputs, and lets `@reelhost/chunked` run it on the fleet.
+ */
 import { MIN_CHUNK_SEC } from '@reelhost/chunked';
 import { encodeOn } from '@reelhost/chunked/internal';
 import { MediaError } from '@reelhost/media';
@@ -23,7 +25,7 @@ export async function encode(fleet: Fleet, given: EncodeRequest, options: Encode
   const settled = { ...options, placeOutput: (path: string) => placed.get(path) ?? path };
   const onWait = (wait: Wait | undefined): void => {
     if (options.onWaiting !== undefined) options.onWaiting(wait?.why);
-    // A program that listens to nothing would seem to hang.
+    // Warn a program that has no listener, because it would otherwise seem to hang.
     else if (options.onEvent === undefined && wait?.isBusy === false) fleet.warn(`the work waits: ${wait.why}`);
   };
   return await withOutputLocks([...placed.values()], async () => {

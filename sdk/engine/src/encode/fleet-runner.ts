@@ -1,4 +1,4 @@
-/** The runner of `@reelhost/chunked` for a fleet. Its runners encode; this host plans, cuts, verifies and joins. */
+/** Adapts a fleet to `@reelhost/chunked`. The fleet's runners encode, and this host plans, cuts, verifies and joins. */
 import { createHash, randomUUID } from 'node:crypto';
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, extname, join, resolve } from 'node:path';
@@ -83,7 +83,10 @@ export class FleetRunner implements EncodeRunner<EncodeResult> {
     if (!keepsChunks) await rm(this.#workDir, { recursive: true, force: true });
   }
 
-  /** The folder names the group of its jobs, so that the next call finds what a killed one left at the gateway. */
+  /**
+   * Stores the id of the job group in the work folder, so that the next call finds what a killed one left at the
+   * gateway.
+   */
   async #takeOverGroup(): Promise<string> {
     const file = join(this.#workDir, 'group');
     const earlier = await readFile(file, 'utf8').catch(() => '');
@@ -95,7 +98,7 @@ export class FleetRunner implements EncodeRunner<EncodeResult> {
   }
 }
 
-/** Only chunks need ffmpeg on this host. */
+/** Turns a missing ffmpeg or ffprobe into a fallback to one piece, because only chunks need them on this host. */
 function unlessMissing(end: Promise<StepEnd>): Promise<StepEnd> {
   return end.catch((error: unknown) => {
     throw error instanceof ToolMissing ? new NotChunkable(error.message) : error;

@@ -1,12 +1,12 @@
 /**
- * The jobs of one encode. Each has the execution `GROUP:UUID` and the name `TITLE / PART`. The dashboard groups them by
- * that, and a restarted caller finds what its dead predecessor left.
+ * Runs the jobs of one encode as a group. Each job has the execution id `GROUP:UUID` and the name `TITLE / PART`. The
+ * dashboard groups jobs by these, and a restarted caller uses the id to find what its predecessor left.
  */
 import { randomUUID } from 'node:crypto';
 import { GatewayAway, OpFailed, ProgramFailed, SessionLost, StoreFailed } from '../errors.js';
 import type { FileStore } from '../files/file-store.js';
 import { ignoreLastingRefusal } from '../files/places.js';
-import type { GatewayApi, Patience } from '../gateway/gateway-api.js';
+import type { GatewayApi, RetryOptions } from '../gateway/gateway-api.js';
 import { JobAbandoned } from '../gateway/job.js';
 import { ABANDON_AFTER_SEC } from '../gateway/keepalive.js';
 import type { Route } from '../gateway/routing.js';
@@ -21,10 +21,10 @@ export interface Fleet {
   readonly files: FileStore;
   warn(text: string): void;
   media<T>(work: (session: MediaSession) => Promise<T>, options: WorkOptions): Promise<T>;
-  route(options: WorkOptions, patience: Patience): Promise<Route>;
+  route(options: WorkOptions, patience: RetryOptions): Promise<Route>;
 }
 
-/** The limits apply to each job. */
+/** The options of an encode's jobs. Limits apply to each job separately. */
 export interface GroupOptions extends Omit<WorkOptions, 'executionId' | 'onRestart' | 'stepId' | 'onEvent'> {
   /** A unique id of this encode. A call cancels the jobs, and removes the stored files, of earlier calls with it. */
   readonly group?: string;
@@ -33,8 +33,8 @@ export interface GroupOptions extends Omit<WorkOptions, 'executionId' | 'onResta
   /** The events of every job. `part` is, for example, `chunk 3 of 12`. */
   readonly onEvent?: (event: SessionEvent, part: string) => void;
   /**
-   * Hears before any upload what the connected runners lack, such as `encoders: libx256`. `missing` has each required name
-   * that none of them offers, with its list. It may throw to give up.
+   * Receives, before any upload, what the connected runners lack, such as `encoders: libx256`. `missing` has each
+   * required name that no runner offers, with its list. The callback may throw to give up.
    */
   readonly onUnmet?: (requirements: string, missing?: readonly { list: string; name: string }[]) => void;
 }
@@ -46,13 +46,16 @@ const MAX_KILLS = 3;
 /** SIGKILL and SIGTERM behind a sandbox, and ffmpeg's own answer to a signal. */
 const SIGNALLED = [137, 143, 255];
 
-/** When a host wakes, all deadlines have passed, its jobs are abandoned, and the network is still down. */
+/**
+ * Whether a sleep of this host may have caused the error. When a host wakes, all deadlines have passed, its jobs are
+ * abandoned, and the network is still down.
+ */
 function maySleepExplain(error: unknown): error is Error {
   if (error instanceof SessionLost) return error.cause instanceof JobAbandoned;
   return error instanceof GatewayAway || (error instanceof StoreFailed && error.status === undefined);
 }
 
-/** A runner reports a SIGKILL as `memory_limit`. */
+/** Whether a signal ended the program on its runner. A runner reports a SIGKILL as `memory_limit`. */
 function wasKilled(error: unknown): error is Error {
   if (error instanceof ProgramFailed) return SIGNALLED.includes(error.exitCode);
   return error instanceof OpFailed && error.reason === 'memory_limit';
@@ -93,7 +96,7 @@ export class JobGroup {
     return this.#opened;
   }
 
-  /** The caller's options over those of one job. A list in the caller's `requires` replaces the derived one. */
+  /** Merges the options of one job with the caller's. A list in the caller's `requires` replaces the derived one. */
   optionsFor(own: WorkOptions): WorkOptions {
     const { onEvent: _, ...given } = this.options;
     return {
@@ -129,7 +132,7 @@ export class JobGroup {
     }
   }
 
-  /** Removes the group's files from the store, while none of its jobs runs. */
+  /** Removes the group's files from the store. Call it only while none of the group's jobs runs. */
   async sweep(): Promise<void> {
     const { api, files } = this.fleet;
     if (this.#opened === undefined || api.outage !== undefined) return;
@@ -139,7 +142,7 @@ export class JobGroup {
       if (keys.length > 0 || this.#wasInterrupted)
         await files.remove([...(await unfetchedResults(api, files, prefix)), ...keys]);
     } catch {
-      // The store's own expiry removes them.
+      // The store's own expiry removes the files that stay behind.
     }
   }
 
@@ -152,8 +155,11 @@ export class JobGroup {
     if (typeof unmet === 'string') onUnmet?.(unmet, await this.#missing(patience));
   }
 
-  /** The gateway names what is unmet only in a text, so each name is routed alone. */
-  async #missing(patience: Patience): Promise<{ list: string; name: string }[]> {
+  /**
+   * Lists the required names that no runner offers. Each name is routed alone, because the gateway reports them only in
+   * a text.
+   */
+  async #missing(patience: RetryOptions): Promise<{ list: string; name: string }[]> {
     const options = this.optionsFor({});
     const isUnmet = async (requires: NonNullable<WorkOptions['requires']>): Promise<boolean> =>
       (await this.fleet.route({ ...options, requires }, patience)).reason === 'unmet';
@@ -162,7 +168,7 @@ export class JobGroup {
     for (const [list, names] of Object.entries(options.requires ?? {}))
       for (const name of Array.isArray(names) ? names : [])
         if (await isUnmet({ [list]: [name] })) missing.push({ list, name });
-    // The latest route is the one that explains the wait (waits.ts).
+    // Route the full requirements last, because waits.ts explains a wait with the latest route.
     await isUnmet(options.requires ?? {});
     return missing;
   }

@@ -1,12 +1,14 @@
-/** Removes what interrupted jobs of an encode have left at the gateway. `prefix` begins their executions' ids. */
+/**
+ * Removes what interrupted jobs of an encode have left at the gateway. `prefix` is the start of their execution ids.
+ */
 import { type FileStore, listAll } from '../files/file-store.js';
-import type { GatewayApi, Json, Patience } from '../gateway/gateway-api.js';
+import type { GatewayApi, Json, RetryOptions } from '../gateway/gateway-api.js';
 import { cancelJob, readJob } from '../gateway/job.js';
 
-/** @returns whether there were any @throws GatewayAway, Refused */
-export async function cancelStaleJobs(api: GatewayApi, prefix: string, patience: Patience): Promise<boolean> {
+/** Cancels the group's waiting and running jobs. @returns whether there were any @throws GatewayAway, Refused */
+export async function cancelStaleJobs(api: GatewayApi, prefix: string, patience: RetryOptions): Promise<boolean> {
   let count = 0;
-  // The waiting ones first, or they would take the slots that the others free.
+  // Cancel the waiting jobs first, or they would take the slots that the running ones free.
   for (const state of ['waiting', 'running']) {
     for (let cursor: unknown = ''; typeof cursor === 'string'; ) {
       const query: URLSearchParams = new URLSearchParams({ state, find: prefix, cursor });
@@ -24,7 +26,7 @@ export function uploads(files: FileStore, projectId: string, prefix: string): Pr
   return listAll(files, `projects/${encodeURIComponent(projectId)}/sources/${encodeURIComponent(prefix)}`);
 }
 
-/** Results that runners have published and nobody has fetched. Their keys name only the job. */
+/** Lists the group's results that runners have published and nobody has fetched. Their keys name only the job. */
 export async function unfetchedResults(api: GatewayApi, files: FileStore, prefix: string): Promise<string[]> {
   const keys: string[] = [];
   for (const key of await listAll(files, 'runner-staging/')) {

@@ -1,10 +1,10 @@
-/** ffmpeg and ffprobe on the host that has the input. They plan, cut, verify and join. */
+/** Runs ffmpeg and ffprobe on the host that has the input, to plan, cut, verify and join. */
 import { spawn } from 'node:child_process';
 import type { StepKind } from '@reelhost/chunked/internal';
 import type { StepEnd } from '@reelhost/chunked/pipeline';
 import { Refused } from '../errors.js';
 
-/** Each resolves when its program has ended, also after an abort. */
+/** Each method settles only when its program has ended, even after an abort. */
 export interface LocalTools {
   /** `kind` says what the command does, for tools that run some steps elsewhere or later. */
   ffmpeg(argv: readonly string[], signal?: AbortSignal, kind?: StepKind): Promise<StepEnd>;

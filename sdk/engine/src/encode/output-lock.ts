@@ -1,4 +1,4 @@
-/** One encode per output on this host. The kernel holds the lock, so neither a kill nor a reboot leaves a stale one. */
+/** Allows one encode per output on this host. The kernel holds the lock, so no kill or reboot leaves a stale one. */
 
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -13,14 +13,14 @@ interface Lock {
   close(): unknown;
 }
 
-/** macOS and the BSDs. Node has no constant for it. */
+/** The flag with which `open` takes an exclusive lock on macOS and the BSDs. Node has no constant for it. */
 const O_EXLOCK = 0x20;
-/** Names of sockets that are no files. */
+/** The prefixes of socket names that have no file. */
 const NAMESPACES: Partial<Record<NodeJS.Platform, string>> = { linux: '\0', win32: '\\\\.\\pipe\\' };
-/** Releases of Node pad a shorter name in different ways. */
+/** The full length of a socket name, because releases of Node pad a shorter name in different ways. */
 const NAME_LENGTH = 107;
 
-/** Creates the outputs' folders. @throws Refused */
+/** Runs `work` while it holds a lock on each output. It creates the outputs' folders. @throws Refused */
 export async function withOutputLocks<T>(outputs: readonly string[], work: () => Promise<T>): Promise<T> {
   const locks: Lock[] = [];
   try {
@@ -33,7 +33,7 @@ export async function withOutputLocks<T>(outputs: readonly string[], work: () =>
 
 async function lockOutput(path: string): Promise<Lock> {
   await makeFolder(dirname(path));
-  // The same under every name of the folder.
+  // The device and inode identify the folder, whichever path leads to it.
   const { dev, ino } = await stat(dirname(path), { bigint: true });
   const hash = createHash('sha512').update(`${dev} ${ino} ${basename(path)}`);
   try {

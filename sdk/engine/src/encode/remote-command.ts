@@ -12,7 +12,7 @@ const SWITCHES = new Set(
   ignore_unknown n psnr re recast_media report shortest sn start_at_zero stats stdin vn vstats xerror y`.split(/\s+/),
 );
 const GRAPH = /^-(?:vf|af|lavfi|filter_complex|filter)(?::|$)/;
-/** Their files would be missing on the runner, or stay there. */
+/** These options are refused, because their files would be missing on the runner, or would stay there. */
 const USES_OTHER_FILES =
   /^(?:\/|(?:pass|passlogfile|attach|filter_script|filter_complex_script|vstats_file|progress|pattern_type)$)/;
 const MANY_FILES = ['concat', 'hls', 'dash', 'segment', 'ssegment', 'stream_segment', 'tee'];
@@ -20,9 +20,9 @@ const NO_FILE = /^(?:-$|\/dev\/(?!shm\/)|(?:pipe|fd|concat|subfile):|[a-z]{2,10}
 const LIST_OR_PATTERN = /\.(?:m3u8|mpd|ffconcat)$|%\d{0,2}d[^/]{0,255}\.(?:png|jpe?g|bmp|tiff?|webp|exr|dpx|p[gp]m)$/i;
 /** Filters that use a file even if the command names none. */
 const IMPLICIT_FILES = ['vidstabdetect', 'vidstabtransform'];
-/** In the others, a first value without a name is the file. */
+/** Filters whose first unnamed value is not a file, unlike that of the other filters that use files. */
 const FILE_IS_NOT_FIRST = ['curves', 'selectivecolor', 'showcqt', 'metadata', 'ametadata'];
-/** The gateway's limit for a list. */
+/** The most names that the gateway accepts in one list of `requires`. */
 const MAX_REQUIRED = 64;
 
 function refuse(what: string): never {
@@ -31,7 +31,7 @@ function refuse(what: string): never {
 
 /** Gives local files plain names in a session. */
 export class SessionNames {
-  /** Absolute paths, by their names. */
+  /** The absolute local paths, by their names in the session. */
   readonly inputs = new Map<string, string>();
   readonly outputs = new Map<string, string>();
 
@@ -52,9 +52,9 @@ export class SessionNames {
   /** Renames the subtitles, fonts, LUTs and statistics of a filtergraph. @throws Refused */
   graph(text: string): string {
     for (const name of filtersIn(text)) if (IMPLICIT_FILES.includes(name)) refuse(`the filter ${name}`);
-    return mapArguments(text, (filter, { key, value }, place) => {
+    return mapArguments(text, (filter, { key, value }, position) => {
       const uses = FILE_OPTIONS[filter] ?? {};
-      const first = place === 0 && !FILE_IS_NOT_FIRST.includes(filter) ? Object.values(uses)[0] : undefined;
+      const first = position === 0 && !FILE_IS_NOT_FIRST.includes(filter) ? Object.values(uses)[0] : undefined;
       const use = key === undefined ? first : uses[key];
       if (use === 'read' || use === 'read-media') return this.input(value);
       if (use === 'read-directory') return this.#folder(value);
@@ -62,7 +62,10 @@ export class SessionNames {
     });
   }
 
-  /** The same command with names of the session. It overwrites, since a retry finds a partial output. @throws Refused */
+  /**
+   * Rewrites a command to use the session's names. It adds `-y`, because a retry finds a partial output.
+   * @throws Refused
+   */
   command(argv: readonly string[]): string[] {
     const renamed = ['-y'];
     let format = '';
@@ -90,7 +93,7 @@ export class SessionNames {
   }
 
   #pathOf(typed: string): string {
-    // A URL may hold a password.
+    // The message leaves out the name, because a URL may hold a password.
     if (NO_FILE.test(typed)) refuse('a pipe, device or URL');
     if (LIST_OR_PATTERN.test(typed)) refuse(`the playlist or sequence ${typed}`);
     return resolve(this.cwd, typed.replace(/^file:/, ''));

@@ -22,7 +22,7 @@ export interface StoredObject extends Digest {
 export interface Note {
   readonly stamp: string;
   readonly result: EncodeResult;
-  /** In the order of the result's outputs. */
+  /** The stored objects, in the order of the result's outputs. */
   readonly objects: readonly StoredObject[];
 }
 
@@ -35,7 +35,7 @@ export class StoredOutputs {
     private readonly options: Pick<EncodeOptions, 'signal' | 'onProgress'>,
   ) {}
 
-  /** Undefined without a `workDir`. */
+  /** Returns undefined without a `workDir`. */
   static async of(
     request: EncodeRequest,
     names: SessionNames,
@@ -49,7 +49,7 @@ export class StoredOutputs {
     return new StoredOutputs(resolve(cwd, workDir, `.reelhost-${name}-stored`), stamp, options);
   }
 
-  /** A note that a crash has cut off is no JSON, and costs only the encode. */
+  /** Writes the note in place. A note that a crash has truncated is invalid JSON, so the encode just runs again. */
   async note(result: EncodeResult, objects: readonly StoredObject[]): Promise<void> {
     await makeFolder(dirname(this.file));
     await writeFile(this.file, JSON.stringify({ stamp: this.stamp, result, objects }), { flush: true });
@@ -74,10 +74,10 @@ export class StoredOutputs {
   async #download(files: FileStore, { result, objects }: Note): Promise<boolean> {
     const { signal, onProgress } = this.options;
     const places = new Places(files, '', signal);
-    let toldAt = Date.now();
+    let reportedAt = Date.now();
     const moved: Moved = (done, total) => {
-      if (Date.now() < toldAt + PROGRESS_MS) return;
-      toldAt = Date.now();
+      if (Date.now() < reportedAt + PROGRESS_MS) return;
+      reportedAt = Date.now();
       onProgress?.({ share: 1, finished: 0, chunks: 1, transfer: { stage: 'download', share: done / total } });
     };
     for (const [at, object] of objects.entries()) {
@@ -87,7 +87,7 @@ export class StoredOutputs {
       } catch (error) {
         const isGone = error instanceof StoreFailed && error.status === 404;
         if (!isGone && !(error instanceof FileDiffers)) throw error;
-        // An object is removed once it is delivered.
+        // The earlier call may have delivered this file already, because a delivered object is removed from the store.
         if (!(await places.holds(path, object))) return false;
       }
     }

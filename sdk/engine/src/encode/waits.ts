@@ -1,4 +1,4 @@
-/** Says why an encode stands still. One of its jobs in the queue is no reason while another runs. */
+/** Reports why an encode makes no progress. A queued job is no reason while another job of the encode runs. */
 import type { SessionEvent } from '../session/context.js';
 import type { Fleet } from './job-group.js';
 
@@ -8,7 +8,7 @@ export interface Wait {
   readonly isBusy: boolean;
 }
 
-const LOOK_EVERY_MS = 500;
+const POLL_EVERY_MS = 500;
 
 /** Runs `work` on an observed fleet, and reports each change of the reason. */
 export async function withWaits<T>(
@@ -17,9 +17,9 @@ export async function withWaits<T>(
   work: (fleet: Fleet) => Promise<T>,
 ): Promise<T> {
   const jobs = new Set<{ runs?: boolean; wait?: Wait | undefined }>();
-  /** Known before the first upload, which may take hours. */
+  /** The reason to wait according to the latest route. It is known before the first upload, which may take hours. */
   let unserved: Wait | undefined;
-  let told: string | undefined;
+  let reported: string | undefined;
   const reason = (): Wait | undefined => {
     if (fleet.api.outage !== undefined)
       return { why: `the gateway is unavailable: ${fleet.api.outage}`, isBusy: false };
@@ -47,9 +47,9 @@ export async function withWaits<T>(
   };
   const timer = setInterval(() => {
     const wait = reason();
-    if (wait?.why === told) return;
-    told = wait?.why;
+    if (wait?.why === reported) return;
+    reported = wait?.why;
     onWaiting(wait);
-  }, LOOK_EVERY_MS);
+  }, POLL_EVERY_MS);
   return await work({ ...fleet, route, media }).finally(() => clearInterval(timer));
 }

@@ -81,7 +81,7 @@ export async function encodeWhole(
         await session.publish(output.name, output.path, { isLast: output === outputs.at(-1) });
     return result;
   };
-  // Also if this call fails before its downloads.
+  // Remove the partial files of killed downloads first, because this call may fail before its own downloads.
   for (const { path } of outputs) await new Leftovers().remove(path);
   const group = new JobGroup(fleet, basename(title), requires, options);
   const result = await group.run(undefined, work, { onEvent }).finally(() => group.sweep());
@@ -116,7 +116,7 @@ export function progressOf(onProgress: EncodeOptions['onProgress']): (event: Ses
   };
 }
 
-/** No download starts before the store has every output and `note` has their keys. */
+/** Publishes the outputs, but starts no download until the store has all of them and `note` has received their keys. */
 async function storeThenDownload(
   session: MediaSession,
   outputs: readonly { readonly name: string; readonly path: string }[],

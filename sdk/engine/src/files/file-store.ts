@@ -1,17 +1,20 @@
 /**
- * Where files wait between the engine and a runner. The engine and the runner both use signed URLs, so neither gets a
- * key of the store. Without another choice the gateway has the store.
+ * Defines the store through which files travel between the engine client and a runner. Both use signed URLs, so neither
+ * needs the store's credentials. By default the gateway provides the store.
  */
 import { StoreFailed } from '../errors.js';
 import { type GatewayApi, type Json, messageOf } from '../gateway/gateway-api.js';
 
 /**
- * Tells a full store that the file can be produced again: evict a `cache` at any time, a file in `transit` once it is left
- * unread. A store may ignore it.
+ * Marks a file that can be produced again. A full store may evict a `cache` file at any time, and a `transit` file once
+ * it is left unread. A store may ignore this marker.
  */
 export type Evictable = 'cache' | 'transit';
 
-/** A store of your own needs these four. `openBucket` of `@reelhost/gateway/files` has them for every S3 bucket. */
+/**
+ * The four methods that a store of your own needs. `openBucket` of `@reelhost/gateway/files` provides them for any S3
+ * bucket.
+ */
 export interface FileStore {
   /** Makes a URL for one request. Runners must reach its address. */
   presign(order: {
@@ -20,15 +23,15 @@ export interface FileStore {
     readonly maxBytes?: number;
     readonly evictable?: Evictable;
   }): Promise<string>;
-  /** At most 1,000 files in the order of their keys, after the key `after`. */
+  /** Lists at most 1,000 files in the order of their keys, starting after the key `after`. */
   list(prefix: string, after?: string): Promise<readonly { readonly key: string; readonly bytes: number }[]>;
   move(from: string, to: string): Promise<void>;
-  /** Missing files are no error. */
+  /** Removes files. A missing file is not an error. */
   remove(keys: readonly string[]): Promise<void>;
 }
 
 const ANSWER_WITHIN_MS = 60_000;
-/** Keys travel in the query, and proxies cut long ones. */
+/** How many keys one request removes. The keys travel in the query, and proxies cut long queries. */
 const KEYS_AT_ONCE = 20;
 
 /** The gateway's own store, or the bucket it was given. The files count as those of `orgId`. */

@@ -26,11 +26,11 @@ export interface FolderSource {
   list(): Promise<readonly SessionFile[]>;
   publish(path: string, to: Place, contentType: string): Promise<Digest>;
   remove(place: Place): Promise<void>;
-  /** Changes when another runner takes over. */
+  /** The id of the current job, which changes when another runner takes over. */
   jobId(): string | undefined;
 }
 
-/** The runner sends one file while this host fetches the ones before it. */
+/** Files are published concurrently, so that the runner sends one while this host fetches the earlier ones. */
 const FILES_AT_ONCE = 8;
 const MAX_FILES = 1_000_000;
 const PLAYLIST = /\.(?:m3u8|mpd)$/i;
@@ -65,8 +65,8 @@ export async function listPages(ask: (after: string) => Promise<Json>): Promise<
 }
 
 /**
- * Publishes playlists after the segments that they name. Files of two encodes may not fit together, so after a change of
- * runner it removes what has arrived and begins again.
+ * Publishes playlists after the segments that they name. Files of two encodes may not fit together, so if the runner
+ * changes, the files that have arrived are removed and publishing starts over.
  */
 export async function publishAll(source: FolderSource, to: Place): Promise<PublishedFile[]> {
   const placeOf = (path: string): Place =>

@@ -1,6 +1,7 @@
 /**
- * One input on its way to runners. The gateway's store may refuse or evict the early copy; the input is then uploaded when
- * a runner needs it. So no work holds room while it waits for more, and a batch of any size gets through.
+ * Uploads one input for runners to fetch. The gateway's store may refuse or evict the early copy, and the input is then
+ * uploaded when a runner needs it. No work therefore occupies space in the store while it waits for more, so a batch of
+ * any size completes.
  */
 import { ResultsDiffer, StoreFailed } from '../errors.js';
 import type { Evictable, FileStore } from './file-store.js';
@@ -10,7 +11,7 @@ export class Input {
   #storedAs: Evictable | undefined;
   #digest: Digest | undefined;
 
-  /** `put` uploads it to `key`. */
+  /** `put` uploads the input to `key`. */
   constructor(
     private readonly store: FileStore,
     private readonly key: string,
@@ -18,7 +19,7 @@ export class Input {
     private readonly put: (evictable: Evictable) => Promise<Digest>,
   ) {}
 
-  /** Uploads it now, if the store has room to spare. */
+  /** Uploads the input early, if the store has space to spare. */
   async cache(): Promise<void> {
     try {
       await this.#upload('cache');
@@ -27,16 +28,17 @@ export class Input {
     }
   }
 
-  /** Makes sure that the store has it. @throws StoreFailed, ResultsDiffer if the source has changed */
+  /** Ensures that the store has the input. @throws StoreFailed, ResultsDiffer if the source has changed */
   async provide(): Promise<Partial<Digest> & { readonly key: string }> {
-    // A bucket's credentials may lack the right to list. Buckets evict nothing.
+    // A failed listing counts as present, because a bucket's credentials may not allow listing, and buckets evict
+    // nothing.
     const isGone =
       this.#storedAs === undefined || (await this.store.list(this.key).catch(() => undefined))?.length === 0;
     if (isGone) await this.#upload('transit');
     return { key: this.key, ...this.#digest };
   }
 
-  /** A runner has it. A store that had no room for the early copy gets the room back. */
+  /** Called once a runner has the input. Removes the stored copy if the store had no space to cache it. */
   async fetched(): Promise<void> {
     if (this.#storedAs !== 'transit') return;
     this.#storedAs = undefined;

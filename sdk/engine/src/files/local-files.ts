@@ -13,10 +13,10 @@ const folderCheck = new AsyncLocalStorage<() => Promise<void>>();
 
 /** Writes a partial file beside `path`, and renames it when it is whole. */
 export async function writeWhole(path: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
-  // Hours of work must not end with a missing folder.
+  // Create the folder if necessary, so that hours of work do not fail at the end.
   await makeFolder(dirname(path));
   await writeAndRename(path, bytes);
-  // The store's copy is removed next.
+  // Flush the new name, because the caller removes the store's copy next.
   await flushFolder(dirname(path));
 }
 
@@ -28,7 +28,7 @@ async function writeAndRename(path: string, bytes: AsyncIterable<Uint8Array>): P
     await file.sync();
     await replaceFile(partial, path).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'ENOENT') throw error;
-      // Another download to this path has taken the partial file for a leftover. The open file still has the content.
+      // Another download to this path has removed the partial file as a leftover. The open file still has the content.
       return writeAndRename(path, contentOf(file));
     });
   } finally {
@@ -46,13 +46,13 @@ async function* contentOf(file: FileHandle): AsyncGenerator<Uint8Array> {
 }
 
 /**
- * The partial files of killed downloads. Nothing tells them from those of running ones, so `writeWhole` survives the removal
- * of its own. Each folder is read once, because it may receive thousands of files.
+ * Removes the partial files of killed downloads. They look like those of running downloads, so `writeWhole` survives
+ * the removal of its own. Each folder is read once, because it may receive thousands of files.
  */
 export class Leftovers {
   readonly #folders = new Map<string, Promise<Map<string, string[]>>>();
 
-  /** Removes those of `path`, where this user may. */
+  /** Removes the partial files of `path`, as far as this user may. */
   async remove(path: string): Promise<void> {
     const folder = resolve(dirname(path));
     const found = this.#folders.get(folder) ?? partialsIn(folder);
@@ -72,7 +72,7 @@ async function partialsIn(folder: string): Promise<Map<string, string[]>> {
   return partials;
 }
 
-/** The file's name, shortened if the ending of a download would not fit behind it. */
+/** Returns the file's name, shortened if the suffix of a partial file would not fit after it. */
 function partialStem(path: string): string {
   return fitStem(basename(path), '.01234567.partial');
 }

@@ -1,6 +1,6 @@
 /**
- * Where files come from and where they go: a path, a stream or an object of the store. A path gets the whole new file or
- * keeps its old one.
+ * Moves an execution's files between the store and their sources and destinations, each of which is a path, a stream or
+ * an object of the store. A path gets the whole new file or keeps its old one.
  */
 
 import { createHash, randomUUID } from 'node:crypto';
@@ -25,10 +25,13 @@ export interface Brought extends Partial<Digest> {
   readonly key: string;
 }
 
-/** Below an execution's folder, which a bucket's policy must allow anyway. Each `stepId` removes its own log. */
+/**
+ * The folder of the logs of ops. It lies below an execution's folder, which a bucket's policy must allow anyway. Each
+ * `stepId` removes its own log.
+ */
 export const OP_LOGS = 'op-logs/';
 
-/** The files of one execution. `folder` is its place in the store, with a slash at the end. */
+/** The files of one execution. `folder` is their prefix in the store, and ends with a slash. */
 export class Places {
   readonly #keys: string[] = [];
   /** Objects of this execution that the store could not move into its folder. */
@@ -52,7 +55,7 @@ export class Places {
     return { bytes: source.length, open };
   }
 
-  /** A new key that `clean` covers. */
+  /** Returns a new key, whose object `clean` will remove. */
   newKey(): string {
     const key = `${this.folder}${randomUUID()}`;
     this.#keys.push(key);
@@ -69,7 +72,7 @@ export class Places {
     return upload(url, content, this.signal, moved, mayWait);
   }
 
-  /** Fetches an object, compares its digest and puts it to its place. Then the object is gone from `key`. */
+  /** Fetches an object, verifies its digest, delivers it to `to`, and removes it from `key`. */
   async deliver(key: string, digest: Digest, to: Destination, moved: Moved): Promise<void> {
     const url = (): Promise<string> => this.store.presign({ method: 'GET', key });
     const bytes = download(url, digest, this.signal, moved);
@@ -108,12 +111,15 @@ export class Places {
     }
   }
 
-  /** Changes with the object's content. An object that cannot be read equals no other; its runner reports the error. */
+  /**
+   * Returns a version that changes with the object's content. An unreadable object gets a random version, and the
+   * runner reports the error.
+   */
   versionOf(key: string): Promise<string> {
     return readVersion(() => this.store.presign({ method: 'GET', key }), this.signal).catch(() => randomUUID());
   }
 
-  /** Moves an object among the files of this execution. @returns its new key, or `key` if the bucket cannot copy */
+  /** Moves an object into this execution's folder. @returns its new key, or `key` if the bucket cannot copy */
   async keep(key: string, bytes: number): Promise<string> {
     const kept = this.newKey();
     try {
@@ -139,8 +145,8 @@ export class Places {
   }
 
   /**
-   * Removes what was uploaded for this execution, also by an earlier life of this engine. What stays behind is removed by
-   * the store's own life time.
+   * Removes what was uploaded for this execution, also by an earlier run of the program. The store's own expiry removes
+   * whatever stays behind.
    */
   async clean(store: FileStore, isRestart = false): Promise<void> {
     if (this.#keys.length > 0 || isRestart) await removeAll(store, this.folder, `${this.folder}${OP_LOGS}`);
@@ -158,7 +164,7 @@ export class Places {
     for (const dir of this.#spools) await rm(dir, { recursive: true, force: true });
   }
 
-  /** A store wants to know the size first, so a stream goes through a temporary file. */
+  /** Copies a stream to a temporary file, because a store needs the size before an upload. */
   async #spool(stream: Readable): Promise<Content> {
     const dir = await mkdtemp(join(tmpdir(), 'reelhost-engine-'));
     this.#spools.push(dir);
@@ -196,14 +202,17 @@ export function ignoreLastingRefusal(error: unknown): void {
   if (!isLastingRefusal(error)) throw error;
 }
 
-/** The gateway's store and a bucket throw different classes. */
+/** Reads the status without checking the class, because the gateway's store and a bucket throw different classes. */
 function hasStatus(error: unknown, status: number): boolean {
   return error instanceof Error && 'status' in error && error.status === status;
 }
 
-/** A pipeline destroys its stream at an error. A missing object is published again, so it must leave the stream open. */
+/**
+ * Writes a download to a stream. It awaits the first bytes before it starts the pipeline, which would destroy the
+ * stream at an error. The stream must stay open if the object is missing, because the object is then published again.
+ */
 async function writeStream(to: Writable, bytes: AsyncGenerator<Uint8Array>): Promise<void> {
-  // The pipeline reports an error that the stream has had meanwhile.
+  // Ignore an error of the stream for now, because the pipeline reports it later.
   to.once('error', () => undefined);
   const first = bytes.next();
   await first.catch((error: unknown) => {

@@ -1,6 +1,7 @@
 /**
- * One input of several pieces of work, which is uploaded once for all of them. As for an `Input`, the store may refuse or
- * evict the early copy. Whoever needs it then uploads it again, and the others wait. Its maker removes it in the end.
+ * Uploads an input once for several pieces of work. As with an `Input`, the store may refuse or evict the early copy.
+ * The first piece of work that needs the input then uploads it again, while the others wait. The creator of a
+ * `SharedInput` must remove it at the end.
  */
 import { randomUUID } from 'node:crypto';
 import { ResultsDiffer, StoreFailed } from '../errors.js';
@@ -9,17 +10,17 @@ import type { Evictable, FileStore } from './file-store.js';
 import type { Content, Digest, Moved } from './transfer.js';
 import { upload } from './transfer.js';
 
-/** The piece of work that an upload belongs to. If it is cancelled, the next one starts over. */
+/** The piece of work that an upload belongs to. If it is cancelled, the next piece of work starts the upload over. */
 export interface Uploader {
   readonly store: FileStore;
   readonly signal: AbortSignal | undefined;
   readonly moved: Moved;
-  /** Called at the start of an upload. Its result decides whether to wait for room in the store. */
+  /** Called at the start of an upload. Its result decides whether to wait for space in the store. */
   waitsForRoom(): (why: string) => boolean;
 }
 
 export class SharedInput {
-  /** It has the form of an execution's upload, which a runner's cache knows by its content. */
+  /** The key has the form of an execution's upload, which a runner's cache identifies by its content. */
   readonly key = `projects/${randomUUID()}/sources/shared/${randomUUID()}`;
   #storedAs: Evictable | undefined;
   #digest: Digest | undefined;
@@ -29,12 +30,12 @@ export class SharedInput {
   /** An error of `content` ends the upload, and reaches the work as it is. */
   constructor(private readonly content: Content) {}
 
-  /** What is still to be uploaded. */
+  /** The number of bytes that still have to be uploaded. */
   get missingBytes(): number {
     return this.#storedAs === undefined ? this.content.bytes : 0;
   }
 
-  /** Uploads it now, unless the store has it or has no room to spare. */
+  /** Uploads the input early, unless the store already has it or has no space to spare. */
   cache(by: Uploader): Promise<void> {
     return this.#inTurn(by, async () => {
       try {
@@ -45,10 +46,11 @@ export class SharedInput {
     });
   }
 
-  /** Makes sure that the store has it. @throws StoreFailed, ResultsDiffer if the content has changed */
+  /** Ensures that the store has the input. @throws StoreFailed, ResultsDiffer if the content has changed */
   provide(by: Uploader): Promise<Partial<Digest> & { readonly key: string }> {
     return this.#inTurn(by, async () => {
-      // A bucket's credentials may lack the right to list. Buckets evict nothing.
+      // A failed listing counts as present, because a bucket's credentials may not allow listing, and buckets evict
+      // nothing.
       const isGone =
         this.#storedAs === undefined || (await by.store.list(this.key).catch(() => undefined))?.length === 0;
       if (isGone) await this.#upload('transit', by);
@@ -57,7 +59,9 @@ export class SharedInput {
     });
   }
 
-  /** A runner has it. A store that had no room for the early copy gets the room back, once no runner is fetching. */
+  /**
+   * Called once a runner has the input. If the store had no space to cache it, removes it once no runner is fetching.
+   */
   async fetched(by: Uploader): Promise<void> {
     this.#fetching.delete(by);
     if (this.#storedAs !== 'transit') return;
@@ -66,7 +70,7 @@ export class SharedInput {
     });
   }
 
-  /** Never throws. What stays behind is removed by the store's own life time. */
+  /** Removes the stored copy, and never throws. The store's own expiry removes a copy that stays behind. */
   async remove(store: FileStore): Promise<void> {
     this.#storedAs = undefined;
     await store.remove([this.key]).catch(() => undefined);
@@ -92,7 +96,7 @@ export class SharedInput {
   async #upload(evictable: Evictable, by: Uploader): Promise<void> {
     const { key, content } = this;
     this.#storedAs = undefined;
-    // `upload` would take an error of the content for a broken connection, and try again.
+    // Abort at a read error, because `upload` would mistake it for a broken connection and retry.
     const unreadable = new AbortController();
     const open = async function* (): AsyncGenerator<Uint8Array> {
       try {

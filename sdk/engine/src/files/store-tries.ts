@@ -1,4 +1,4 @@
-/** The requests of one transfer, and whether a failed one is tried again. */
+/** Sends the requests of one transfer, and decides whether and when to retry a failed one. */
 import { OutageBudget } from '@reelhost/daemon/internal/network-limits';
 import { explainStoreAnswer, isTransientStoreAnswer } from '@reelhost/media';
 import { isStoreAway, MAX_RETRY_AFTER_MS, parseRetryAfter } from '@reelhost/media/internal';
@@ -6,7 +6,10 @@ import { StoreFailed } from '../errors.js';
 import { sleep, throwIfCancelled } from '../gateway/gateway-api.js';
 import { knownStores, send } from '../net/trust.js';
 
-/** Tries without any new byte in between. An outage has a time limit instead, and a store that is away has both. */
+/**
+ * The most tries without progress. A network outage has a time limit instead, and a store that reports itself
+ * unavailable is retried until both limits are reached.
+ */
 const MAX_TRIES = 6;
 const RETRY_MS = 500;
 const MAX_REFUSAL_BYTES = 8_192;
@@ -15,7 +18,7 @@ const REFUSAL_WITHIN_MS = 2_000;
 const FIRST_PROXY_STATUS = 520;
 /** Cloudflare asks for a pause of 120 s with this status, even if a tunnel only reconnects. */
 const TUNNEL_DOWN = 530;
-/** How the gateway's store and S3 name a failure. */
+/** Matches an error body from the gateway's store or from S3, as opposed to a proxy's page. */
 const STORE_ERROR = /"error"\s*:|<Code>/;
 
 export class StoreTries {
@@ -28,7 +31,7 @@ export class StoreTries {
 
   constructor(private readonly signal: AbortSignal | undefined) {}
 
-  /** `init.signal` ends only this try. @throws Cancelled */
+  /** Sends one request, and returns a failure as a value. `init.signal` ends only this try. @throws Cancelled */
   async request(url: string, init: RequestInit & { duplex?: 'half' } = {}): Promise<Response | Error> {
     const signal =
       init.signal && this.signal ? AbortSignal.any([init.signal, this.signal]) : (init.signal ?? this.signal);
@@ -82,7 +85,10 @@ export class StoreTries {
     return pauseAfterTries(tries);
   }
 
-  /** The tries and the time are its own, so that no other kind of failure gets less of them. */
+  /**
+   * Returns the pause for an unavailable store. These tries have their own count and time limit, so that they do not
+   * use up those of other failures.
+   */
   #pauseWhileAway({ status, headers }: Response, tryMs: number): number | undefined {
     this.#away ??= { tries: Math.min(this.#tries, 1), budget: new OutageBudget() };
     const usualMs = pauseAfterTries(this.#away.tries);
@@ -98,7 +104,7 @@ function pauseAfterTries(tries: number): number | undefined {
   return tries >= MAX_TRIES ? undefined : RETRY_MS * 2 ** Math.max(0, tries - 1);
 }
 
-/** The beginning of a body that may be endless, silent or cut off. */
+/** Reads the beginning of a body, which may be endless, stalled or truncated. */
 export async function startOf({ body }: Response): Promise<string> {
   let start = Buffer.alloc(0);
   const write = (part: Uint8Array): void => {

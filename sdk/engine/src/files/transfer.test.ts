@@ -7,7 +7,7 @@ import { Engine } from '../engine.js';
 import { GatewayApi } from '../gateway/gateway-api.js';
 import { download, type Moved, upload } from './transfer.js';
 
-it('tells how much of a file has moved, in both directions', async () => {
+it('reports the progress of uploads and downloads', async () => {
   let stored = Buffer.alloc(0);
   const server = createServer(async (request, response) => {
     if (request.method === 'PUT') stored = await buffer(request);
@@ -35,7 +35,7 @@ it('tells how much of a file has moved, in both directions', async () => {
   server.close();
 });
 
-it('a store or gateway whose answer has no end fills no memory', async () => {
+it('an endless response from a store or gateway does not exhaust the memory', async () => {
   const endless = createServer((request, response) => {
     request.resume();
     const part = Buffer.alloc(1024 ** 2, 'x');
@@ -77,7 +77,7 @@ it('warns of a stalled upload, and names the store without the signature', async
   await expect(work).rejects.toMatchObject({ code: 'cancelled' });
 });
 
-it('says once that an upload begins again, however often the store is away, and starts its progress over', async () => {
+it('warns once that an upload starts over, however often the store is unavailable, and resets its progress', async () => {
   let requests = 0;
   const store = createServer(async (request, response) => {
     await buffer(request);

@@ -1,6 +1,6 @@
 /**
- * Moves the bytes of one file between this process and the store. A broken download goes on where it stopped. A wrong
- * file never arrives whole: its last part is held back until the digest is right.
+ * Transfers one file between this process and the store. A broken download resumes where it stopped. A wrong file never
+ * arrives whole, because its last part is held back until the digest matches.
  */
 
 import { createHash } from 'node:crypto';
@@ -22,21 +22,22 @@ export interface Content {
   readonly open: () => AsyncIterable<Uint8Array>;
 }
 
-/** Hears how many bytes of how many have moved. After a broken connection the count may begin again. */
+/** Receives the transferred and the total number of bytes. After a broken connection the count may start over. */
 export interface Moved {
   (done: number, total: number): void;
-  /** Hears what an upload waits for, once it has stood still for a while. */
+  /** Receives what an upload is waiting for, once it has stalled for a while. */
   readonly stalled?: (why: string) => void;
-  /** Hears that an upload begins again from its first byte, and what ended the previous try. */
+  /** Receives the reason why the previous try failed, when an upload starts over from its first byte. */
   readonly restarted?: (why: string) => void;
 }
 
-const ROOM_RETRY_MS = 1_000;
+const SPACE_RETRY_MS = 1_000;
 const STALLED_AFTER_MS = 20_000;
 
 /**
- * Sends a file. `url` is called for each try. If the store is full but expects room, `mayWait` gets its words and decides
- * whether to try again. @throws StoreFailed, with a `cause` if the file could not be read, and Cancelled
+ * Uploads a file. `url` is called for each try. If the store is full but expects to have space soon, `mayWait` receives
+ * its message and decides whether to retry.
+ * @throws StoreFailed, with a `cause` if the file could not be read, and Cancelled
  */
 export async function upload(
   url: () => Promise<string>,
@@ -47,17 +48,17 @@ export async function upload(
 ): Promise<Digest> {
   const tries = new StoreTries(signal);
   const stalls = new StallWatch();
-  let setback: string | undefined;
+  let restartReason: string | undefined;
   for (;;) {
     const stalled = new AbortController();
     const hash = createHash('sha256');
     const target = await url();
-    if (setback !== undefined) moved?.restarted?.(setback);
-    setback = undefined;
+    if (restartReason !== undefined) moved?.restarted?.(restartReason);
+    restartReason = undefined;
     let done = 0;
     let isReading = false;
     const stall = setTimeout(() => {
-      // The rest of the URL is a secret.
+      // Show only the origin, because the rest of the URL is a secret.
       const store = `the store at ${new URL(target).origin} to ${done < content.bytes ? 'take more' : 'reply'}`;
       const waited = `the upload has waited ${STALLED_AFTER_MS / 1_000} s for ${isReading ? 'its source' : store}`;
       moved?.stalled?.(`${waited}, after ${done} of ${content.bytes} bytes`);
@@ -100,20 +101,20 @@ export async function upload(
       .finally(() => clearTimeout(stall));
     try {
       if (answer instanceof Response && answer.ok) {
-        // Only the status counts, and the rest may have no end.
+        // Discard the body, because only the status matters and the body may never end.
         await answer.body?.cancel().catch(() => undefined);
         return { bytes: content.bytes, sha256: hash.digest('hex') };
       }
       const why = await tries.again(answer);
-      if (done > 0) setback = why;
+      if (done > 0) restartReason = why;
     } catch (error) {
       if (error instanceof StoreFailed && readError !== undefined) error.cause = readError;
-      const expectsRoom = answer instanceof Response && answer.status === 507 && answer.headers.has('retry-after');
-      if (!expectsRoom || mayWait?.((error as Error).message) !== true) throw error;
+      const expectsSpace = answer instanceof Response && answer.status === 507 && answer.headers.has('retry-after');
+      if (!expectsSpace || mayWait?.((error as Error).message) !== true) throw error;
       tries.reset();
-      await sleep(ROOM_RETRY_MS, signal);
+      await sleep(SPACE_RETRY_MS, signal);
     } finally {
-      // After an early answer fetch leaves the file open.
+      // Close the file, which `fetch` leaves open after an early response.
       await body.return(undefined);
     }
   }
@@ -129,7 +130,7 @@ export async function* download(
   const hash = createHash('sha256');
   let done = 0;
   let held: Uint8Array | undefined;
-  // What a runner calls empty may be anything, so an empty file is fetched, too.
+  // An empty file is fetched too, because the runner's claim that it is empty must be verified.
   let isSeen = false;
   const isMissing = (): boolean => done < expected.bytes || (done === 0 && !isSeen);
   const tries = new StoreTries(signal);
@@ -143,7 +144,7 @@ export async function* download(
       const part = from === 0 ? 'whole' : answeredPart(answer.status, answer.headers.get('content-range'), from);
       // A store that has sent the wrong part would send it again, so the next try asks for the whole object.
       asksForRest = part !== 'other';
-      // Some stores know no ranges and begin again.
+      // Skip the bytes already received if the store ignores ranges and starts from the beginning.
       let known = part === 'rest' ? 0 : done;
       const reader = answer.body.getReader();
       try {
@@ -183,7 +184,7 @@ export function readSmall(url: () => Promise<string>, signal: AbortSignal | unde
   return readWith(url, signal, textOf);
 }
 
-/** Like `readSmall`, but undefined at the first 404 or 403, with which a store answers for an absent object. */
+/** Like `readSmall`, but returns undefined at the first 404 or 403, which a store sends for an absent object. */
 export function readIfPresent(
   url: () => Promise<string>,
   signal: AbortSignal | undefined,
@@ -193,7 +194,7 @@ export function readIfPresent(
   return readWith(url, signal, read, [403, 404]);
 }
 
-/** `read` gets a successful answer, or one with a status among `alsoRead`. */
+/** `read` receives a successful answer, or one with a status among `alsoRead`. */
 async function readWith<Text extends string | undefined>(
   url: () => Promise<string>,
   signal: AbortSignal | undefined,

@@ -87,7 +87,7 @@ it('after a restart waits for the address that has answered, but not for a misty
   expect(await callAnew(url, 1, Date.now() + 1)).toBe('gateway_away');
 });
 
-it('takes a late answer for an outage, unless the request waits on purpose', async () => {
+it('treats a late response as an outage, unless the request is expected to take long', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   onTestFinished(() => void vi.useRealTimers());
   const url = await serve(() => vi.advanceTimersByTime(10_000) && OWN);

@@ -23,13 +23,13 @@ interface Reply extends Answer {
 }
 
 /** How long to repeat a call, and what ends it early. */
-export interface Patience {
+export interface RetryOptions {
   /** Unix milliseconds. */
   readonly until: number;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What a host knows of a gateway beyond this process. It hears how each request ends. */
+/** What a host knows about a gateway beyond this process. It is notified of successful and failed requests. */
 export interface Contact {
   /** The gateway has answered at this address, so a failure is an outage. */
   readonly isKnown: boolean;
@@ -43,17 +43,17 @@ export const CONTACT: unique symbol = Symbol('contact');
 /** The first pause between two tries. It doubles up to the last. */
 const FIRST_PAUSE_MS = 200;
 const LAST_PAUSE_MS = 5_000;
-/** A gateway that has never answered is more likely a wrong address than a restart. */
+/** How long to retry a gateway that has never answered, which suggests a wrong address rather than a restart. */
 const FIRST_ANSWER_WITHIN_MS = 30_000;
-/** A gateway that hangs fails no request for minutes, so the contact hears of a silence this long. */
+/** A silence this long is reported to the `Contact`, because a request to a hung gateway takes minutes to fail. */
 const SILENCE_MS = 10_000;
 /** The requests that a healthy gateway may answer late. */
 const MAY_TAKE_LONG = /^\/sessions\/|^\/files\/move|\?wait=/;
 /** The result of an op has at most 4 MiB. A list of all runners of a large fleet may have more. */
 const MAX_ANSWER_BYTES = 64 * 1024 ** 2;
-/** Proxies and gateways answer so when they are away themselves, or when they stood still. */
+/** The statuses with which a proxy or gateway reports that it is unavailable, or has stalled. */
 const AWAY = new Set([408, 500, 502, 503, 504]);
-/** A proxy that finds a request too large will do so again. */
+/** These statuses are not retried, because a proxy that finds a request too large will do so again. */
 const TOO_LARGE = new Set([413, 414, 431]);
 const NO_ROUTE = new Set([404, 405]);
 /** The routes that every gateway has. */
@@ -63,7 +63,7 @@ const UNKNOWN_CA =
 const TRUST_ADVICE =
   'name a private CA, such as authority.pem, with --ca-file, as ca_file in the configuration, or for a program in NODE_EXTRA_CA_CERTS; if the gateway has a new CA, a sender must join again';
 
-/** One gateway. */
+/** A client of one gateway's API. */
 export class GatewayApi {
   readonly #base: string;
   readonly #token: string;
@@ -71,7 +71,7 @@ export class GatewayApi {
   #hasAnswered = false;
   /** The gateway itself has answered, so the address is right. */
   #isConfirmed = false;
-  /** When a call last found the gateway away, in Unix milliseconds. */
+  /** When a call last found the gateway unavailable, in Unix milliseconds. */
   awayAt = 0;
   /** Why the latest try failed. Undefined after an answer. */
   outage: string | undefined;
@@ -87,7 +87,7 @@ export class GatewayApi {
   }
 
   /** Resolves with any answer that another try would not change. @throws GatewayAway, NotDeployed, Refused, Cancelled */
-  async call(method: string, path: string, body: Json | undefined, patience: Patience): Promise<Answer> {
+  async call(method: string, path: string, body: Json | undefined, patience: RetryOptions): Promise<Answer> {
     const soon = Date.now() + FIRST_ANSWER_WITHIN_MS;
     let last = 'it does not answer';
     for (let tries = 0; ; tries += 1) {
@@ -117,12 +117,12 @@ export class GatewayApi {
     }
   }
 
-  /** One try. Once the address is confirmed, a reply that is not the gateway's own is an outage. */
+  /** Makes one try. Once the address is confirmed, a reply that is not the gateway's own counts as an outage. */
   async #ask(method: string, path: string, body: Json | undefined, signal?: AbortSignal): Promise<Answer | Error> {
     let reply = await this.#try(method, path, body, signal);
     this.#isConfirmed ||= this.#contact?.isKnown === true;
     if (this.#isConfirmed && isPlainNoRoute(reply) && !SPECIFIED.test(`${method} ${path}`)) {
-      // A gateway that lacks one of our extensions may send the same plain 404 as a proxy that starts.
+      // Probe a known route, because a gateway without this extension may send the same plain 404 as a starting proxy.
       const probe = await this.#try('GET', '/jobs/00000000-0000-0000-0000-000000000000', undefined, signal);
       const isUp = !(probe instanceof Error) && probe.isOwn;
       if (isUp) reply = await this.#try(method, path, body, signal);
@@ -130,7 +130,7 @@ export class GatewayApi {
     }
     if (reply instanceof Error) return reply;
     this.#isConfirmed ||= reply.isOwn;
-    // Any server at a mistyped address may send an error in JSON.
+    // Only a success proves contact, because any server at a mistyped address may send an error in JSON.
     if (reply.isOwn && reply.status < 300) this.#contact?.answered();
     if (reply.isOwn || !this.#isConfirmed || TOO_LARGE.has(reply.status) || AWAY.has(reply.status)) return reply;
     return new Error(`a reply with status ${reply.status} is not the gateway's own`);
@@ -160,7 +160,7 @@ export class GatewayApi {
   }
 }
 
-/** The body of an answer. @throws Error if it is larger than any honest one */
+/** Reads the body of a response. @throws Error if it is larger than any valid one */
 export async function textOf(response: Response): Promise<string> {
   const parts: Uint8Array[] = [];
   let bytes = 0;
@@ -172,12 +172,12 @@ export async function textOf(response: Response): Promise<string> {
   return Buffer.concat(parts).toString();
 }
 
-/** The gateway's own sentence, or the whole answer. */
+/** Returns the gateway's own message, or else a sentence with the status. */
 export function messageOf({ status, body }: Answer): string {
   return typeof body['message'] === 'string' ? body['message'] : `the gateway answered ${status}`;
 }
 
-/** Waits. @throws Cancelled */
+/** @throws Cancelled */
 export async function sleep(ms: number, signal?: AbortSignal): Promise<void> {
   await pause(ms, undefined, signal === undefined ? {} : { signal }).catch(() => throwIfCancelled(signal));
 }
@@ -197,7 +197,7 @@ function replyOf(status: number, text: string): Reply {
     if (typeof parsed === 'object' && parsed !== null)
       return { status, body: parsed as Json, isOwn: status < 300 || 'error' in parsed };
   } catch {
-    // A proxy in between answers with a page.
+    // The body is not JSON, for example because a proxy has answered with a page.
   }
   const message = `the gateway answered ${status}${explainStoreAnswer(status, text, '')}`;
   return { status, body: { message }, isOwn: text === '' && (status === 202 || status === 204) };

@@ -1,10 +1,10 @@
 /**
- * One job of the gateway, from its creation to its end. The gateway finds an existing job by its key, so a repeated
- * request never creates a second one.
+ * Creates, reads and ends a job of the gateway. The gateway finds an existing job by its key, so a repeated request
+ * never creates a second one.
  */
 import { createHash } from 'node:crypto';
 import { Cancelled, Refused } from '../errors.js';
-import { type Answer, type GatewayApi, type Json, messageOf, type Patience } from './gateway-api.js';
+import { type Answer, type GatewayApi, type Json, messageOf, type RetryOptions } from './gateway-api.js';
 
 /** Whose computers do the work: an organisation's own ones, or the gateway's pool. */
 export type Target = 'OrgRunner' | 'CloudPool';
@@ -36,7 +36,7 @@ export interface OpenJob {
   readonly runnerName?: string;
 }
 
-/** The computer of a job is gone. The session catches this and goes on elsewhere, so it never reaches the caller. */
+/** The job has lost its runner. The session catches this error and continues on another runner. */
 export class JobLost extends Error {
   override readonly name = 'JobLost';
 }
@@ -66,7 +66,7 @@ export async function createJob(
   api: GatewayApi,
   order: JobOrder,
   purpose: string,
-  patience: Patience,
+  patience: RetryOptions,
 ): Promise<{ readonly id: string; readonly isNew: boolean } | undefined> {
   const { maxOutputBytes, idleTimeoutSec, ...rest } = order;
   const key = createHash('sha256').update(`${order.executionId}|${order.stepId}|0|${purpose}`).digest('hex');
@@ -76,7 +76,8 @@ export async function createJob(
   if (answer.status >= 300) throw new Refused(`the gateway refuses the job: ${messageOf(answer)}`);
   const { id, state, cancel, created } = answer.body;
   if (isOver(answer.body) || cancel != null) return undefined;
-  // The specification has no field for this. A job that does not run yet has at least seen no op.
+  // The specification has no field `created`. Without it, a job that is not running counts as new, because it has
+  // seen no op.
   return { id: String(id), isNew: answer.status === 201 || (created ?? state !== 'Running') === true };
 }
 
@@ -84,7 +85,7 @@ export async function createJob(
 export async function readJob(
   api: GatewayApi,
   jobId: string,
-  patience: Patience,
+  patience: RetryOptions,
   waitSec = 0,
   until: 'started' | 'finished' = 'finished',
 ): Promise<Json> {
@@ -99,7 +100,7 @@ export function isOver({ state }: Json): boolean {
   return ['Succeeded', 'Failed', 'Cancelled', 'Expired'].includes(String(state));
 }
 
-/** Whether the work of an ended job may go on elsewhere (JobLost), or somebody wanted its end (Cancelled). */
+/** Returns JobLost if the work of an ended job may continue elsewhere, or Cancelled if somebody stopped it. */
 export function whyOver({ state, cancel, error }: Json): JobLost | Cancelled {
   const { why, reason } = (cancel ?? {}) as Json;
   const { code, message, class: whose } = (error ?? {}) as Json;
@@ -108,25 +109,25 @@ export function whyOver({ state, cancel, error }: Json): JobLost | Cancelled {
   const isHandedBack = code === 'handed_back' || code === 'shutting_down';
   if (state === 'Failed' && isHandedBack) return new JobHandedBack(String(message));
   if (state === 'Failed' && whose !== 'input') return new JobLost(String(message ?? 'the runner gave up'));
-  // An idle session gives its place to others. Its owner did not ask for that.
+  // The gateway ends an idle session to free its slot. Nobody asked to stop the work, so it may continue.
   if (why === 'idle_timeout') return new JobLost('it was idle for too long');
   if (why === 'abandoned') return new JobAbandoned('the gateway did not hear from this program for too long');
   return new Cancelled(`the work was stopped: ${String(why ?? reason ?? message ?? 'its session was closed')}`);
 }
 
-/** Stops a job, if the gateway hears it. */
-export async function cancelJob(api: GatewayApi, jobId: string, patience: Patience): Promise<void> {
+/** Cancels a job, and ignores any failure to reach the gateway. */
+export async function cancelJob(api: GatewayApi, jobId: string, patience: RetryOptions): Promise<void> {
   await api.call('DELETE', `/jobs/${jobId}`, undefined, patience).catch(() => undefined);
 }
 
 /** Ends a job as failed. A gateway without that route cancels it. */
-export async function failJob(api: GatewayApi, jobId: string, failure: Failure, patience: Patience): Promise<void> {
+export async function failJob(api: GatewayApi, jobId: string, failure: Failure, patience: RetryOptions): Promise<void> {
   const body = { ...failure, code: oneLine(failure.code), message: oneLine(failure.message, MAX_MESSAGE_LENGTH) };
   const answer = await api.call('POST', `/jobs/${jobId}/fail`, body, patience).catch(() => undefined);
   if (answer !== undefined && answer.status >= 300) await cancelJob(api, jobId, patience);
 }
 
-/** Any text, as the gateway accepts it. */
+/** Shortens a text and replaces its control characters, so that the gateway accepts it. */
 export function oneLine(text: string, length: number = MAX_TEXT_LENGTH): string {
   return text.slice(0, length).replace(/[\p{Cc}\p{Cs}]/gu, ' ') || '-';
 }

@@ -1,4 +1,4 @@
-/** Tells the gateway which jobs this process still wants. The gateway ends the others as abandoned. */
+/** Notifies the gateway of the jobs that this process still wants. The gateway ends the others as abandoned. */
 import type { GatewayApi } from './gateway-api.js';
 
 export const ABANDON_AFTER_SEC = 45;
@@ -7,12 +7,12 @@ const CALLS_PER_PERIOD = 4;
 const IDS_PER_CALL = 1_000;
 
 export class Keepalive {
-  /** By their interval. */
+  /** The renewed jobs, grouped by their interval in milliseconds. */
   readonly #groups = new Map<number, { readonly ids: Set<string>; readonly timer: NodeJS.Timeout }>();
 
   constructor(private readonly api: GatewayApi) {}
 
-  /** How many jobs it holds. */
+  /** The number of jobs that are being renewed. */
   get size(): number {
     return [...this.#groups.values()].reduce((sum, { ids }) => sum + ids.size, 0);
   }
@@ -37,7 +37,7 @@ export class Keepalive {
     const ids = [...(this.#groups.get(everyMs)?.ids ?? [])];
     while (ids.length > 0) {
       const once = { until: 0, signal: AbortSignal.timeout(MAX_INTERVAL_MS) };
-      // The next round is the retry. Each session learns of its job's end by itself.
+      // Ignore a failure, because the next interval retries, and each session learns of its job's end by itself.
       this.api.call('POST', '/jobs/keepalive', { ids: ids.splice(0, IDS_PER_CALL) }, once).catch(() => undefined);
     }
   }

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Lookahead } from './lookahead.js';
 
-it('four large inputs go ahead, or many small ones, and each line for itself', () => {
+it('each queue lets four large inputs, or many small ones, upload early', () => {
   const lookahead = new Lookahead();
   const ahead = (key: string, bytes: number) =>
     Array.from({ length: 300 }, () => lookahead.join(key, bytes, undefined)).filter(({ isNext }) => isNext).length;

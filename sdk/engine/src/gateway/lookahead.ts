@@ -1,7 +1,7 @@
 /** Limits how much of a batch is uploaded before it has a runner. The rest waits here, in order. */
 import { throwIfCancelled } from './gateway-api.js';
 
-/** So many pieces of work go ahead whatever their size. More do while they are small. */
+/** This many pieces of work may upload early, whatever their size. More may while their total size is small. */
 const MIN_AHEAD = 4;
 const MAX_AHEAD = 256;
 const MAX_AHEAD_BYTES = 1024 ** 3;
@@ -17,11 +17,13 @@ interface Line {
   readonly waiting: Set<Ticket>;
 }
 
-/** Work that needs other runners has a line of its own, so that an unmet requirement blocks nothing else. */
+/** Work with other requirements has a queue of its own, so that an unmet requirement blocks nothing else. */
 export class Lookahead {
   readonly #lines = new Map<string, Line>();
 
-  /** `turn` resolves when the work may upload. `leave` must follow in any case, and may be repeated. */
+  /**
+   * Joins a queue. `turn` resolves when the work may upload. The caller must always call `leave`, which is idempotent.
+   */
   join(
     key: string,
     bytes: number,
@@ -55,7 +57,9 @@ export class Lookahead {
     };
   }
 
-  /** The work ahead found no runner in `waitedMs`. Work that has waited as long behind it fails too. */
+  /**
+   * Fails the queued work that has waited for `waitedMs`, because the work ahead of it found no runner in that time.
+   */
   giveUp(key: string, waitedMs: number, error: Error): void {
     for (const ticket of this.#lines.get(key)?.waiting ?? []) {
       if (Date.now() - ticket.since >= waitedMs) ticket.settle(error);

@@ -1,8 +1,8 @@
 /** Asks the gateway which runners could take a job. */
-import type { GatewayApi, Json, Patience } from './gateway-api.js';
+import type { GatewayApi, Json, RetryOptions } from './gateway-api.js';
 import type { JobOrder, Target } from './job.js';
 
-/** From the best prospect to the worst. */
+/** The reasons of a route, from the best prospect to the worst. */
 const REASONS = ['busy', 'unavailable', 'avoided', 'unmet', 'no_runner'] as const;
 
 /** What a job can expect at one target. */
@@ -15,7 +15,7 @@ export interface Prospect {
   /** How many runners could take the job now. */
   readonly runners: number;
   readonly freeSlots: number;
-  /** Those with a free slot that report which tasks can start. Absent at gateways before 0.7.0. */
+  /** How many runners have a free slot and report which tasks can start. It is absent at gateways before 0.7.0. */
   readonly readyRunners?: number;
 }
 
@@ -39,12 +39,12 @@ const SPECIFIED_REQUIREMENTS = ['runtimeImageDigest', 'fontsetVersion'];
 const RECONNECT_MS = 90_000;
 const REBOOT_MS = 300_000;
 
-/** The order's own target, or with `mayMove` the other one if it is better. */
+/** Returns the route to the order's own target, or with `mayMove` to the other target if that is better. */
 export async function findRoute(
   api: GatewayApi,
   order: JobOrder,
   mayMove: boolean,
-  patience: Patience,
+  patience: RetryOptions,
 ): Promise<Route> {
   const { orgId, jobType, requires, avoidRunners, maxOutputBytes } = order;
   const question = { orgId, jobType, requires, avoidRunners, limits: { maxOutputBytes } };
@@ -76,7 +76,7 @@ export async function runnersOf(api: GatewayApi, { orgId, jobType, target }: Job
 }
 
 /** Whether more runners are likely to connect soon: the gateway has just restarted, or a host has just left. */
-export async function expectsRunners(api: GatewayApi, { orgId }: JobOrder, patience: Patience): Promise<boolean> {
+export async function expectsRunners(api: GatewayApi, { orgId }: JobOrder, patience: RetryOptions): Promise<boolean> {
   const { at, machines } = (await api.call('GET', '/fleet?find=away', undefined, patience)).body;
   const { list = [] } = (machines ?? {}) as { list?: readonly Json[] };
   const hasJustLeft = ({ state, since, orgId: owner }: Json): boolean =>

@@ -1,9 +1,9 @@
 /**
- * Which runs of ffmpeg leave no file behind. Their only result is their log, which the caller has. So they are not
- * repeated on another computer.
+ * Recognises runs of ffmpeg that write no file. Their only result is their log, which the caller already has, so they
+ * are not replayed on another runner.
  *
- * A run counts only if all of its options and filters are in these lists. Some filters write files by themselves
- * (vidstabdetect), so an unknown one means "repeat it".
+ * A run qualifies only if all of its options and filters are in these lists. An unknown one causes a replay, because
+ * some filters, such as vidstabdetect, write files by themselves.
  */
 
 /** Options that write nothing, with and without a value. */
@@ -16,7 +16,7 @@ const MEASURING = new Set(
   ),
 );
 
-/** Whether these arguments only look at their inputs. */
+/** Whether ffmpeg only reads its inputs with these arguments. */
 export function onlyMeasures(argv: readonly string[]): boolean {
   if (argv.slice(-3).join(' ') !== '-f null -') return false;
   const options = argv.slice(0, -3);
@@ -30,7 +30,7 @@ export function onlyMeasures(argv: readonly string[]): boolean {
 }
 
 function measure(graph: string): boolean {
-  // What stands in quotes is a value. Without it, commas and semicolons only separate filters.
+  // Remove quoted values first, so that the remaining commas and semicolons only separate filters.
   const filters = graph.replaceAll(/'[^']*'/g, '').split(/[,;]/);
   return filters.every((filter) =>
     MEASURING.has(

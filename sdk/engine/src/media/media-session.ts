@@ -1,8 +1,8 @@
 /**
- * Video work on another computer: stage files, run ffmpeg and ffprobe, publish the result.
+ * Runs video work on a runner: stages files, runs ffmpeg and ffprobe, and publishes the result.
  *
- * The session remembers its steps. On another computer it repeats those whose files may still be needed, and looks again
- * at what it has probed. If a result differs, the work ends with {@link ResultsDiffer}.
+ * The session remembers its steps. On another runner it replays those whose files may still be needed, and repeats its
+ * probes. If a result differs, the work ends with {@link ResultsDiffer}.
  */
 import { rm } from 'node:fs/promises';
 import { posix } from 'node:path';
@@ -30,7 +30,7 @@ export type { Probe, ProbeStream };
 
 /** How to run a program. */
 export interface RunOptions {
-  /** For people, for example `encode the trailer`. It appears in events and errors. */
+  /** A name for people to read, such as `encode the trailer`. It appears in events and errors. */
   readonly label?: string;
   /** Default: as long as the whole session may live. */
   readonly timeoutSec?: number;
@@ -72,7 +72,7 @@ export class MediaSession extends TransferSession {
     return await this.#ffmpeg(this.#program('ffmpeg', label, argv, options), !onlyMeasures(argv));
   }
 
-  /** Like `ffmpeg`, but asks for the arguments on each runner, with its ffmpeg version if the gateway knows it. */
+  /** Like `ffmpeg`, but calls `argvFor` on each runner, with that runner's ffmpeg version if the gateway knows it. */
   ffmpegFor(argvFor: (version: string | undefined) => readonly string[], options: RunOptions = {}): Promise<string> {
     const { label = 'ffmpeg', timeoutSec = this.maxSec } = options;
     const args = async (): Promise<Json> => ({ argv: argvFor(await this.placement.ffmpegVersion()), timeoutSec });
@@ -105,8 +105,8 @@ export class MediaSession extends TransferSession {
   }
 
   /**
-   * Looks at a file of the session. `inputOptions` stand before it, such as `-format_whitelist mov`.
-   * @throws ProgramFailed if it is no media
+   * Probes a file of the session. `inputOptions`, such as `-format_whitelist mov`, go before its name.
+   * @throws ProgramFailed if it is not a media file
    */
   async ffprobe(
     path: string,
@@ -160,7 +160,7 @@ export class MediaSession extends TransferSession {
   async op(name: string, args: Json = {}, options: OpOptions = {}): Promise<Json> {
     if (name === 'close') throw new TypeError('the session is closed when your function returns');
     const { label = name, timeoutSec, replay = true } = options;
-    // A replay must not see what the caller changes later.
+    // Copy the arguments, so that a replay does not see the caller's later changes.
     const copy = JSON.parse(JSON.stringify(args)) as Json;
     const identity = (): unknown => (this.log.isResumable ? withoutSignatures(this.places, copy) : copy);
     const step = { op: name, label, args: () => copy, identity, timeoutSec };

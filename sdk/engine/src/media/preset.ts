@@ -13,7 +13,7 @@ import {
 } from '@reelhost/media';
 import { MediaRejected, ProgramFailed } from '../errors.js';
 
-/** All have defaults. */
+/** The options of a preset, all of which have defaults. */
 export interface PresetOptions {
   /** Encode what is readable of a truncated or damaged input, with a notice. Default: reject it. */
   readonly allowDamaged?: boolean;
@@ -81,7 +81,7 @@ async function encodeAndVerify(runner: PresetRunner, order: PresetOrder): Promis
     const capabilities = { version, encoders: [], filters: [] };
     const whole = planPreset({ preset, probe, capabilities, input, output, allowDamaged });
     const { argv, ...rest } = maxDurationSec === undefined ? whole : shortened(whole, maxDurationSec);
-    // A retry finds the partial output of the attempt before it.
+    // Add `-y`, because a retry finds the partial output of the previous attempt.
     return { ...rest, argv: ['-y', ...argv] };
   };
   let plan = planFor();

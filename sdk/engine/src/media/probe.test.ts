@@ -9,7 +9,7 @@ const probe = (over: object = {}, duration = '2.000000') =>
     }),
   });
 
-it('another encoder may make another size, but no other picture', () => {
+it('media count as the same if the file size differs, but not if the picture does', () => {
   expect(sameMedia(probe(), probe({ bit_rate: '2', tags: { encoder: 'x' } }, '2.040000'))).toBe(true);
   expect(sameMedia(probe(), probe({ width: 322 }))).toBe(false);
   expect(sameMedia(probe(), probe({ codec_name: 'hevc' }))).toBe(false);

@@ -1,4 +1,6 @@
-/** What ffprobe says about a file, and when two files are the same to a program that decides by it. */
+/**
+ * Reads ffprobe's description of a file, and decides whether two files are equivalent for a program that relies on it.
+ */
 import { OpFailed } from '../errors.js';
 import type { Json } from '../gateway/gateway-api.js';
 
@@ -16,7 +18,7 @@ export interface ProbeStream {
   readonly [name: string]: unknown;
 }
 
-/** A file. `durationSec` is NaN for pictures. */
+/** The probe result of a file. `durationSec` is NaN for pictures. */
 export interface Probe {
   readonly durationSec: number;
   readonly streams: readonly ProbeStream[];
@@ -49,7 +51,7 @@ const FACTS = ['codec_type', 'codec_name', 'width', 'height', 'pix_fmt', 'r_fram
 /** Encoders of another version may round a duration differently. */
 const SAME_DURATION_SEC = 0.1;
 
-/** Sizes, bit rates and names of encoders may differ between computers. */
+/** Compares two probe results, ignoring sizes, bit rates and encoder names, which may differ between runners. */
 export function sameMedia(a: Probe, b: Probe): boolean {
   const facts = ({ streams }: Probe): string => JSON.stringify(streams.map((each) => FACTS.map((name) => each[name])));
   const sameLength = Number.isNaN(a.durationSec) || Math.abs(a.durationSec - b.durationSec) <= SAME_DURATION_SEC;

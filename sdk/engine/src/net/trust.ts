@@ -1,4 +1,4 @@
-/** The engine client's requests, which follow the proxy of the environment and the CA of `withCa`. */
+/** Sends the engine client's requests, using the environment's proxy and the CA of `withCa`. */
 import { send as sendAs } from '@reelhost/daemon/internal/http-client';
 import { KnownStores } from '@reelhost/daemon/internal/network-limits';
 import { USER_AGENT } from '../user-agent.js';

@@ -1,8 +1,9 @@
 /**
- * The stored form of a run's log: a head, and a series of numbered records that follow it. A record holds either the whole
- * log, or only what was added, so the bytes grow linearly with the ops.
+ * Defines the stored form of a run's log: a head, and a series of numbered records that follow it. A record holds
+ * either the whole log, or only what was added, so the bytes grow linearly with the ops.
  *
- * The head of reelhost 0.6.0 is a bare log without a series. That release takes any other head for none, and starts over.
+ * The head of reelhost 0.6.0 is a bare log without a series. That release treats any other head as absent, and starts
+ * over.
  */
 import type { RunLog } from '../core/restart-state.js';
 import { hashOf } from './hash.js';
@@ -17,7 +18,10 @@ export interface Head {
 
 type Addition = Pick<RunLog, 'opIds' | 'firstCalls'>;
 
-/** `after` is the hash of the text before it. A killed run's upload may arrive late, and replace a record of the next run. */
+/**
+ * `after` is the hash of the previous object's text. It reveals a killed run's upload that has arrived late and
+ * replaced a record of the next run.
+ */
 export type LogRecord = { readonly after: string } & ({ readonly log: RunLog } | { readonly add: Addition });
 
 /** The stored objects do not make a whole log. */
@@ -38,7 +42,7 @@ export function recordOf(previous: string, before: RunLog, log: RunLog): string 
   return JSON.stringify(record);
 }
 
-/** The reverse of `recordOf`. @throws DamagedLog */
+/** Applies a record to a log, which is the reverse of `recordOf`. @throws DamagedLog */
 export function withRecord(previous: string, before: RunLog, text: string): RunLog {
   const { after, log, add } = parse(text) as { after?: string; log?: RunLog; add?: Addition };
   if (after !== hashOf(previous)) throw new DamagedLog();
@@ -47,7 +51,7 @@ export function withRecord(previous: string, before: RunLog, text: string): RunL
   return { ...before, opIds: before.opIds.concat(add.opIds), firstCalls: before.firstCalls.concat(add.firstCalls) };
 }
 
-/** Undefined if more has changed than the ends of the two lists. */
+/** Returns what was appended to `opIds` and `firstCalls`, or undefined if anything else has changed. */
 function additionTo(before: RunLog, log: RunLog): Addition | undefined {
   const isKept = (name: keyof RunLog): boolean =>
     name === 'opIds' || name === 'firstCalls'

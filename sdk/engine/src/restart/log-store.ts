@@ -21,14 +21,14 @@ interface Series {
 }
 
 const RECORDS_AT_ONCE = 16;
-/** How often a record must be refused, while the head is not, to count as absent. */
+/** How often a record must be missing, while the head is readable, before it counts as absent. */
 const ABSENT_AFTER_TRIES = 3;
-/** A new job replaces an older head, which a store that expires its files would remove first. */
+/** A new job replaces a head that is older than this, because a store that expires its files removes the head first. */
 const RENEW_HEAD_AFTER_MS = 60_000;
 
 export class LogStore {
   readonly #headKey: string;
-  /** Undefined if the next write must begin with a head. */
+  /** The series that the next record extends. It is undefined if the next write must begin with a head. */
   #series: Series | undefined;
   /** The records that this run has read, or has tried to write. */
   readonly #recordKeys = new Set<string>();
@@ -45,17 +45,18 @@ export class LogStore {
     this.#headKey = `${name}.json`;
   }
 
-  /** Whether the store may hold a log that is this run's to keep up and to remove. */
+  /** Whether the store may hold a log that this run must update and remove. */
   get mayHoldLog(): boolean {
     return this.#mayHoldLog;
   }
 
   /**
-   * Undefined if the store has no usable log, or allows none. For a new job, a store that cannot list is asked only if
-   * `isNeeded`. @throws at an outage, or if a listed log cannot be signed
+   * Reads the log. Returns undefined if the store has no usable log, or allows none. For a new job, a store that cannot
+   * list is read only if `isNeeded`.
+   * @throws at an outage, or if a listed log cannot be signed
    */
   async read(isNewJob: boolean, isNeeded: boolean): Promise<RunLog | undefined> {
-    // A bucket may answer 403 for an absent object, which a download would try again.
+    // List first, because a bucket may answer 403 for an absent object, and a download would retry that.
     if (isNewJob && !((await this.#isListed(this.#headKey)) ?? isNeeded)) return undefined;
     try {
       const text = await this.#readHead();
@@ -71,7 +72,7 @@ export class LogStore {
     }
   }
 
-  /** Makes the log that was read this run's own. */
+  /** Takes over the log that was read, so that this run updates and removes it. */
   adopt(): void {
     this.#mayHoldLog = true;
   }
@@ -118,7 +119,10 @@ export class LogStore {
     }
   }
 
-  /** A store that fails for a moment answers as for an absent record, and the log would then seem to lack its last ops. */
+  /**
+   * Rereads a missing record. A briefly failing store answers as it does for an absent record, and the log would then
+   * seem to lack its last ops.
+   */
   async #readAgain(key: string): Promise<string | undefined> {
     for (let tries = 1; tries < ABSENT_AFTER_TRIES; tries += 1) {
       await this.#readHead();
@@ -171,7 +175,7 @@ export class LogStore {
     await writeSmall(url, content, this.signal);
   }
 
-  /** No head leads to these records, so any that stay behind do no harm. */
+  /** Removes the known records and ignores a failure, because no head refers to them any more. */
   async #removeRecords(store: FileStore): Promise<void> {
     const keys = [...this.#recordKeys];
     this.#recordKeys.clear();
@@ -182,7 +186,7 @@ export class LogStore {
     return `${this.name}/${series}/${number}.json`;
   }
 
-  /** Undefined if the store cannot list. */
+  /** Whether the store lists the key. Returns undefined if the store cannot list. */
   #isListed(key: string): Promise<boolean | undefined> {
     return this.store.list(key).then(
       (found) => found.length > 0,

@@ -1,7 +1,6 @@
 /**
- * Gives each op its id, a hash of the op and of all before it in the job. Work with an `executionId` also writes the ids to
- * the store, each before its op is sent. core/restart.ts makes every decision; this file tells it what has happened, and
- * carries out its answers.
+ * Gives each op its id, a hash of the op and of all before it in the job. Work with an `executionId` also writes the
+ * ids to the store, each before its op is sent. core/restart.ts makes every decision; this file is its driver.
  */
 import { randomUUID } from 'node:crypto';
 import { type Answer, decide, type LogWrite, type RestartInput } from '../core/restart.js';
@@ -85,14 +84,14 @@ export class OpLog {
   }
 
   /**
-   * How to restore the current session. Undefined while earlier jobs answer the steps: the earlier run restored this job
-   * after them, so this run does that at the same point.
+   * How to restore the current session. It is undefined while earlier jobs answer the steps, because the earlier run
+   * restored this job only after those steps, and this run must do so at the same point.
    */
   get restoration(): Restoration | undefined {
     return this.#state.ahead.inherited.length > 0 ? undefined : restorationOf(this.#state);
   }
 
-  /** The journal held files of an earlier run, which this run must not see. */
+  /** Notes that the journal held files of an earlier run, which this run must not see. */
   journalDropped(): void {
     this.#tell({ type: 'journalDropped' });
   }
@@ -119,21 +118,21 @@ export class OpLog {
   finished(outcome: Outcome): void {
     if (!this.isResumable) return;
     const bytes = Buffer.byteLength(JSON.stringify(outcome));
-    // The program may change the result that it gets.
+    // Store a copy, because the program may change the result that it receives.
     this.#tell({ type: 'stepFinished', outcome: structuredClone(outcome), bytes });
   }
 
-  /** `isEviction`: the gateway took the job from this run, which was silent but alive. */
+  /** Notes a lost job. `isEviction` means that the gateway took the job from this run, which was silent but alive. */
   lost(why: string, isEviction: boolean): void {
     this.#tell({ type: 'jobLost', why, isEviction });
   }
 
-  /** This run has ended a job of an earlier run that it cannot use. */
+  /** Notes that this run has ended a job of an earlier run, which it cannot use. */
   gaveUp(why: string): void {
     this.#tell({ type: 'jobGivenUp', why });
   }
 
-  /** From now on a restarted program does not use the current job. */
+  /** Removes the stored log, so that a restarted program does not use the current job. */
   async remove(store: FileStore): Promise<void> {
     await this.resumable?.store.remove(store);
   }

@@ -1,4 +1,7 @@
-/** Lets a restarted program sign the `url` and `putUrl` of a third-party op anew, where that cannot hide other input. */
+/**
+ * Ignores the signatures in a third-party op's `url` and `putUrl`, so that a restarted program can sign them again. A
+ * signature is ignored only where that cannot hide a changed input.
+ */
 import type { Places } from '../files/places.js';
 
 /** The query parameters that change with each signature: those of a bucket, and of the gateway's store. */
@@ -23,11 +26,12 @@ async function identityOf(places: Places, text: string, isInput: boolean): Promi
   );
   url.search = '';
   if (!isInput) return [url.href, query];
-  // The client requests no URL outside its store, so it cannot know that the content there is the same.
+  // An input outside the store is compared by its full URL, because the client cannot check that its content is the
+  // same.
   return key === undefined ? text : [url.href, query, await places.versionOf(key)];
 }
 
-/** Undefined for a URL outside the store. */
+/** Returns the key that a URL refers to, or undefined for a URL outside the store. */
 async function keyOf({ store }: Places, { origin, pathname }: URL): Promise<string | undefined> {
   const sample = new URL(await store.presign({ method: 'GET', key: 'x' }));
   const root = sample.pathname.slice(0, -1);

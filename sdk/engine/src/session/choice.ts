@@ -1,11 +1,11 @@
 /** Asks the gateway which choice of a decision has a runner. */
 import { type Choice, type Decision, isMet } from '../core/next-place.js';
-import { type Patience, sleep } from '../gateway/gateway-api.js';
+import { type RetryOptions, sleep } from '../gateway/gateway-api.js';
 import type { JobOrder } from '../gateway/job.js';
 import { expectsRunners, findRoute } from '../gateway/routing.js';
 import type { SessionContext } from './context.js';
 
-/** How long work on a sick runner waits for others that are expected back. */
+/** How long work on a failing runner waits for other runners that are expected to reconnect. */
 const EXPECT_WITHIN_MS = 300_000;
 const EXPECT_EVERY_MS = 2_000;
 
@@ -14,13 +14,13 @@ export async function findChoice(
   { api, mayMove, signal, startWithinMs = EXPECT_WITHIN_MS }: SessionContext,
   { choices, awaitsAbsent }: Decision,
   order: JobOrder,
-  patience: Patience,
+  patience: RetryOptions,
   onWaiting?: () => void,
 ): Promise<Choice | undefined> {
   if (choices.length === 0) return undefined;
   const until = awaitsAbsent === true ? Date.now() + Math.min(startWithinMs, EXPECT_WITHIN_MS) : 0;
   for (;;) {
-    // Asked first, so that a runner that connects between the two questions is not missed.
+    // Check this before routing, so that a runner that connects between the two requests is not missed.
     let isExpected = Date.now() < until && (await expectsRunners(api, order, patience));
     for (const choice of choices) {
       if (choice.needs === 'nothing') return choice;

@@ -1,11 +1,11 @@
-/** What a session gets from its engine, and what it reports back. */
+/** Defines what a session receives from its engine client, and the events that it reports. */
 import type { GatewayApi, Json } from '../gateway/gateway-api.js';
 import type { JobOrder } from '../gateway/job.js';
 import type { Keepalive } from '../gateway/keepalive.js';
 import type { Lookahead } from '../gateway/lookahead.js';
 import type { TaskJob } from './task-job.js';
 
-/** What happens meanwhile. `label` names the op. */
+/** An event of running work. `label` names the op. */
 export type SessionEvent =
   | {
       readonly type: 'waiting';
@@ -44,7 +44,7 @@ export type SessionEvent =
 /** What every session needs. */
 export interface SessionContext {
   readonly api: GatewayApi;
-  /** Its target is only the first idea if `mayMove` is true. */
+  /** The job to order. If `mayMove` is true, the job may go to the other target. */
   readonly order: JobOrder;
   readonly mayMove: boolean;
   readonly purpose: string;

@@ -1,4 +1,4 @@
-/** Reads from a failed op what has gone wrong, and what its runner lacks, so that the work can require it of the next one. */
+/** Classifies a failed op, and finds what its runner lacks, so that the work can require that of the next runner. */
 import { failureReason } from '@reelhost/media';
 import type { PlaceEvent } from '../core/next-place.js';
 import type { Json } from '../gateway/gateway-api.js';
@@ -19,7 +19,10 @@ export function encodersOf(argv: readonly string[]): { onGpu: string[]; librarie
   };
 }
 
-/** `answer` is that of the gateway. A wrong guess costs one move: the work never moves twice for the same need. */
+/**
+ * Infers from the gateway's `answer` what the runner lacks. A wrong guess costs one move, because the work never moves
+ * twice for the same need.
+ */
 export function needOf(op: string, { argv }: Json, answer: Json): Need | undefined {
   const { code } = (answer['error'] ?? {}) as Json;
   const { exitCode, stderrTail = '' } = (answer['result'] ?? {}) as Json;
@@ -38,15 +41,18 @@ export function needOf(op: string, { argv }: Json, answer: Json): Need | undefin
   return what !== undefined && libraries.length > 0 ? { list: 'encoders', names: libraries } : undefined;
 }
 
-/** `requires` with the need added, or undefined if it asks for all that already. */
+/** Returns `requires` with the need added, or undefined if it already includes the need. */
 export function withNeed(requires: Json, { list, names }: Need): Json | undefined {
   const known = Array.isArray(requires[list]) ? (requires[list] as unknown[]) : [];
   const added = names.filter((name) => !known.includes(name));
   return added.length === 0 ? undefined : { ...requires, [list]: [...known, ...added] };
 }
 
-/** Undefined if the op has succeeded. Only a task fails by its exit code: that of another program is the caller's matter. */
-export function setbackOf(
+/**
+ * Returns an op's failure, or undefined after a success. A non-zero exit code is a failure only for a task, because the
+ * caller handles those of other programs.
+ */
+export function opFailureOf(
   op: string,
   answer: Json,
   tries: number,

@@ -1,7 +1,7 @@
 /** Sends one op to the gateway, and reports its progress until the runner has answered. */
 
 import { Cancelled, Refused } from '../errors.js';
-import { type Json, messageOf, type Patience, sleep } from '../gateway/gateway-api.js';
+import { type Json, messageOf, type RetryOptions, sleep } from '../gateway/gateway-api.js';
 import { isOver, type OpenJob, readJob, whyOver } from '../gateway/job.js';
 import type { SessionContext } from './context.js';
 
@@ -19,12 +19,15 @@ type OnBlocked = (why: string) => Promise<void>;
 export const RETRY_MS = 500;
 export const PROGRESS_MS = 1_000;
 
-/** Asks until the runner has answered, always with the same opId. @throws JobLost, Cancelled, Refused, GatewayAway */
+/**
+ * Repeats the request with the same opId until the runner has answered.
+ * @throws JobLost, Cancelled, Refused, GatewayAway
+ */
 export async function requestOp(
   context: SessionContext,
   { jobId, sessionId }: OpenJob,
   { label, ...body }: OpRequest,
-  patience: Patience,
+  patience: RetryOptions,
   onBlocked?: OnBlocked,
 ): Promise<Json> {
   const { api, signal } = context;
@@ -33,7 +36,7 @@ export async function requestOp(
     for (;;) {
       const answer = await api.call('POST', `/sessions/${sessionId}/ops`, body, patience);
       if (answer.status === 200) return answer.body;
-      // 410 also means that the runner is away for a moment. Only the job says whether it is lost.
+      // A 410 may also mean that the runner is briefly disconnected. Only the job's state shows whether it is lost.
       if (answer.status !== 410 && answer.status !== 409) throw new Refused(`${body.op}: ${messageOf(answer)}`);
       const job = await readJob(api, jobId, patience);
       if (isOver(job)) throw whyOver(job);
@@ -45,7 +48,7 @@ export async function requestOp(
   }
 }
 
-/** Reads the job once a second while an op runs, if anybody wants to know. */
+/** Polls the job's progress once a second while an op runs, if there is a listener. */
 function watch(
   { api, signal, onEvent, task }: SessionContext,
   jobId: string,
@@ -56,12 +59,13 @@ function watch(
   if (onEvent === undefined && onBlocked === undefined) return undefined;
   let last = '';
   let wasBlocked = false;
-  const look = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     const { progress } = await readJob(api, jobId, { until: 0, signal });
     const { stage, percent, detail, opId: of } = (progress ?? {}) as Json;
     const now = JSON.stringify(progress);
     if (typeof stage !== 'string' || (of !== undefined && of !== opId)) return;
-    // ReelBolt's `progress` has no field for this, so the ending is a fixed mark: remote-protocol.md, Offered tasks.
+    // ReelBolt's `progress` has no field for a blocked task, so a fixed suffix marks it (remote-protocol.md, "Offered
+    // tasks").
     const isBlocked = stage === 'waiting' && task !== undefined && String(detail).endsWith(task.blockedEnding);
     if (isBlocked && wasBlocked)
       onBlocked?.(String(detail).slice(0, -task.blockedEnding.length)).catch(() => undefined);
@@ -76,5 +80,5 @@ function watch(
       detail: typeof detail === 'string' ? detail : undefined,
     });
   };
-  return setInterval(() => void look().catch(() => undefined), PROGRESS_MS).unref();
+  return setInterval(() => void poll().catch(() => undefined), PROGRESS_MS).unref();
 }

@@ -1,6 +1,6 @@
 /**
- * Where one piece of work runs. It holds one job of the gateway at a time, and orders the next one as core/next-place.ts
- * decides. If the work cannot move, the error goes to the caller, whose session stays usable.
+ * Manages where one piece of work runs. It holds one job of the gateway at a time, and orders the next one as
+ * core/next-place.ts decides. If the work cannot move, the error goes to the caller, whose session stays usable.
  */
 import {
   type Choice,
@@ -12,7 +12,7 @@ import {
   type PlaceRecord,
 } from '../core/next-place.js';
 import { NoRunner, SessionLost } from '../errors.js';
-import { type Patience, sleep } from '../gateway/gateway-api.js';
+import { type RetryOptions, sleep } from '../gateway/gateway-api.js';
 import {
   cancelJob,
   createJob,
@@ -36,7 +36,7 @@ import { QueueWait } from './queue.js';
 
 /** The gateway keeps a job a little longer than its time limit. */
 const AFTER_THE_END_MS = 60_000;
-/** Longer than a gateway waits for a runner to confirm a cancel. */
+/** How long to wait for a cancelled job to end, which is longer than a gateway waits for the runner's confirmation. */
 const CANCELLED_WITHIN_SEC = 30;
 
 export class Placement {
@@ -48,12 +48,12 @@ export class Placement {
   #order: JobOrder;
   #ticket: ReturnType<Lookahead['join']> | undefined;
   #job: { readonly id: string; readonly release: () => void } | undefined;
-  /** The purpose of a job that the gateway may have created, although nobody has heard its id. */
+  /** The purpose of a job that the gateway may have created, although its id has not been received. */
   #asked: string | undefined;
   #hasOrdered = false;
   #endsAt = 0;
   #waitsFor = '';
-  /** It outlasts this placement if the work is a task's job. */
+  /** The work's failures and its number of orders. For a task's job they outlive this placement. */
   readonly #history: { record: PlaceRecord; orders: number };
 
   constructor(context: SessionContext, log: OpLog) {
@@ -74,8 +74,8 @@ export class Placement {
     ]);
   }
 
-  /** For calls about the running job: as long as it may live. */
-  get patience(): Patience {
+  /** The retry options for calls about the running job, which are retried for as long as the job may live. */
+  get patience(): RetryOptions {
     return { until: this.#endsAt, signal: this.#context.signal };
   }
 
@@ -134,7 +134,7 @@ export class Placement {
     }
     this.#waitsFor = '';
     this.#endsAt = Date.now() + this.#order.timeoutSec * 1_000 + AFTER_THE_END_MS;
-    // If this runner fails, the work does not go to the end of the queue.
+    // Raise the priority, so that the work does not go to the end of the queue if this runner fails.
     this.#order = { ...this.#order, priority: (this.#context.order.priority ?? 0) + 1 };
     onEvent?.({
       type: 'opened',
@@ -144,7 +144,7 @@ export class Placement {
     });
   }
 
-  /** The job has ended, or its session is useless. @throws SessionLost if that has happened too often */
+  /** Gives up a job that has ended, or whose session is useless. @throws SessionLost if that has happened too often */
   async lose(why: string, cause?: Error): Promise<void> {
     const isEviction = cause instanceof JobAbandoned && this.#order.abandonAfterSec === undefined;
     const isBlameless = cause instanceof JobHandedBack || isEviction;
@@ -160,13 +160,13 @@ export class Placement {
   }
 
   /** Ends a job of an earlier run that this run cannot use. That is no fault of its runner. */
-  async startOver(why: string, patience: Patience = this.patience): Promise<void> {
+  async startOver(why: string, patience: RetryOptions = this.patience): Promise<void> {
     await this.#cancel(patience);
     this.#context.onEvent?.({ type: 'lost', why });
     this.#log.gaveUp(why);
   }
 
-  /** An op or a task has failed. Leaves its runner if the decision has another place for the work. */
+  /** Handles a failed op or task. The work leaves its runner if the decision finds another one. */
   async afterFailure(
     event: PlaceEvent,
     failure: Failure,
@@ -198,7 +198,7 @@ export class Placement {
     return (await this.afterFailure({ type: 'runnerLacks' }, failure, { ...this.#order, requires })) === 'moved';
   }
 
-  /** The task cannot start on its runner. If another could start it, this returns the function that moves it there. */
+  /** Looks for a runner that could start a blocked task, and returns the function that moves the task there. */
   async findIdle(why: string): Promise<(() => Promise<void>) | undefined> {
     const decision = this.#decide({ type: 'taskBlocked' });
     const choice = await findChoice(this.#context, decision, this.#order, { until: 0, signal: this.#context.signal });
@@ -211,16 +211,16 @@ export class Placement {
   }
 
   /** Cancels the job, or ends it as failed. Never throws. */
-  async end(patience: Patience, failure?: Failure): Promise<void> {
+  async end(patience: RetryOptions, failure?: Failure): Promise<void> {
     const { api } = this.#context;
     const asked = this.#asked && (await createJob(api, this.#order, this.#asked, patience).catch(() => undefined))?.id;
     const jobId = this.#job?.id ?? asked;
     if (jobId !== undefined) await (failure ? failJob(api, jobId, failure, patience) : cancelJob(api, jobId, patience));
-    // An interrupted call may not have arrived. The cancel that follows an abort repeats it.
+    // Keep the job after an abort, because the call may not have arrived. The cancel that follows the abort repeats it.
     if (patience.signal?.aborted !== true) this.forget();
   }
 
-  /** The job has ended. */
+  /** Forgets a job that has ended, and stops renewing it. */
   forget(): void {
     this.#job?.release();
     this.#job = undefined;
@@ -235,7 +235,9 @@ export class Placement {
     return typeof version === 'string' ? version : undefined;
   }
 
-  /** Reports a new reason to wait. A program that listens to nothing would seem to hang, so it gets a warning. */
+  /**
+   * Reports a new reason to wait. A program without a listener would seem to hang, so an unusual wait prints a warning.
+   */
   tellWaiting(why: string, isOrdinary: boolean): void {
     const { onEvent, warn } = this.#context;
     if (why === this.#waitsFor) return;
@@ -251,7 +253,7 @@ export class Placement {
     this.#context.warn(why);
   }
 
-  async #create(patience: Patience): Promise<string> {
+  async #create(patience: RetryOptions): Promise<string> {
     const { api, purpose, keepalive } = this.#context;
     const { abandonAfterSec = ABANDON_AFTER_SEC } = this.#order;
     for (;;) {
@@ -276,7 +278,7 @@ export class Placement {
     return nextPlace(this.#history.record, event, at);
   }
 
-  async #follow(decision: Decision, patience: Patience): Promise<Choice | undefined> {
+  async #follow(decision: Decision, patience: RetryOptions): Promise<Choice | undefined> {
     const choice = await findChoice(this.#context, decision, this.#order, patience);
     if (choice !== undefined) this.#take(decision, choice);
     return choice;
@@ -287,8 +289,8 @@ export class Placement {
     this.#order = avoiding(order, choice);
   }
 
-  /** Waits for the job's end, because only then may the same execution open another session. */
-  async #cancel(patience: Patience): Promise<void> {
+  /** Cancels the job and waits for its end, because only then may the same execution open another session. */
+  async #cancel(patience: RetryOptions): Promise<void> {
     const jobId = this.#job?.id;
     await this.end(patience);
     if (jobId !== undefined) await readJob(this.#context.api, jobId, patience, CANCELLED_WITHIN_SEC);

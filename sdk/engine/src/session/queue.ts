@@ -1,21 +1,24 @@
 /** Waits in the gateway's queue until a runner has taken the job. */
 
 import { NoRunner, Refused } from '../errors.js';
-import { type Patience, sleep } from '../gateway/gateway-api.js';
+import { type RetryOptions, sleep } from '../gateway/gateway-api.js';
 import { isOver, type JobOrder, type OpenJob, readJob, whyOver } from '../gateway/job.js';
 import { findRoute, type Route } from '../gateway/routing.js';
 import type { SessionContext } from './context.js';
 
-const FIRST_LOOK_MS = 100;
-const LAST_LOOK_MS = 1_000;
+const FIRST_POLL_MS = 100;
+const LAST_POLL_MS = 1_000;
 /** A job that starts sooner is not reported as waiting. */
 const FIRST_ROUTE_MS = 700;
 const ROUTE_EVERY_MS = 10_000;
-/** For a task that nobody offers yet. Its first host may connect at the other target, where the job must be ordered again. */
+/**
+ * The routing interval for a task that no runner offers yet. Its first host may connect at the other target, where the
+ * job must be ordered again.
+ */
 const UNOFFERED_EVERY_MS = 2_000;
-/** Each job asks for itself, and the wait can last all night, so the jobs of a large batch ask less often. */
+/** Each job polls for itself, and the wait can last all night, so the jobs of a large batch poll less often. */
 const UNOFFERED_MS_PER_JOB = 250;
-/** A running job without a session for this long gets none: its execution has another open session. */
+/** If a running job has no session after this long, its execution is assumed to have another open session. */
 const SESSION_WITHIN_MS = 15_000;
 
 /** One wait for a runner. It can span several jobs. */
@@ -26,13 +29,13 @@ export class QueueWait {
   constructor(
     private readonly context: SessionContext,
     private readonly onWaiting: (route: Route) => void,
-    /** An order that avoids fewer runners, if it is time for one. */
+    /** Returns an order that avoids fewer runners, if it is time for one. */
     private readonly reconsider: (route: Route, unreachableMs: number) => Promise<JobOrder | undefined>,
   ) {
     this.limitMs = context.startWithinMs ?? context.stalledAfterMs;
   }
 
-  get patience(): Patience {
+  get patience(): RetryOptions {
     return { until: this.#since + this.limitMs, signal: this.context.signal };
   }
 
@@ -46,7 +49,7 @@ export class QueueWait {
     let reachableAt = Date.now();
     let runningSince: number | undefined;
     let waitSec = 0;
-    for (let look = 0; ; look += 1) {
+    for (let polls = 0; ; polls += 1) {
       const job = await readJob(api, jobId, this.patience, waitSec, 'started');
       const { state, sessionId, runnerId, runnerName } = job;
       if (isOver(job)) throw whyOver(job);
@@ -74,7 +77,7 @@ export class QueueWait {
       // A gateway that knows only the specification would hold the request until the job has ended.
       const canWait = 'waiting' in job && state !== 'Running';
       waitSec = canWait ? Math.max(1, Math.ceil((Math.min(routeAt, this.patience.until) - Date.now()) / 1_000)) : 0;
-      if (!canWait) await sleep(Math.min(FIRST_LOOK_MS * 2 ** look, LAST_LOOK_MS), signal);
+      if (!canWait) await sleep(Math.min(FIRST_POLL_MS * 2 ** polls, LAST_POLL_MS), signal);
     }
   }
 

@@ -1,12 +1,12 @@
 /**
- * One session on whatever computer has it. It runs one op after the other, as the protocol demands.
+ * Runs the ops of one session in sequence, as the protocol requires, on whichever runner has the session.
  *
- * If the computer is lost, the session begins again on another one: a new job with a new key, then `restore` brings back
- * what the lost one had, then the op that was interrupted runs. The caller only sees that it took longer.
+ * If the runner is lost, the session starts over on another one. It orders a new job with a new key, `restore`
+ * recreates the lost state, and the interrupted op runs again. The caller only sees a delay.
  *
- * A program that is restarted with the same execution gets its finished ops from the runner's memory. From its first op
- * that differs (core/restart.ts), it goes on in a new session, as after a loss. One that continues instead of repeating its calls
- * keeps its files.
+ * A program that is restarted with the same execution gets the results of its finished ops from the runner's memory.
+ * From its first op that differs (core/restart.ts), it goes on in a new session, as after a loss. A program that
+ * continues instead of repeating its calls keeps its files.
  */
 import { randomUUID } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
@@ -19,24 +19,30 @@ import { type Failure, JobLost, type OpenJob, readJob } from '../gateway/job.js'
 import { hashOf } from '../restart/hash.js';
 import { Diverged, type OpLog } from '../restart/op-log.js';
 import type { SessionContext } from './context.js';
-import { needOf, setbackOf } from './needs.js';
+import { needOf, opFailureOf } from './needs.js';
 import { type OpRequest, PROGRESS_MS, RETRY_MS, requestOp } from './op-request.js';
 import { Placement } from './placement.js';
 
 /** One op. `args` is called for each try, because URLs are made when they are needed. */
 export interface Step {
   readonly op: string;
-  /** For people, for example `encode the trailer`. */
+  /** A name for people to read, such as `encode the trailer`. */
   readonly label: string;
   readonly args: (jobId: string) => Json | Promise<Json>;
-  /** Compared with `op` at a restart's first call. A `stage` has none, because its path often follows the input's name. */
+  /**
+   * The path that, with `op`, identifies a restart's first call. A `stage` has none, because its path often follows the
+   * input's name.
+   */
   readonly path?: string;
   readonly timeoutSec?: number | undefined;
   /** Runs each time the op has succeeded, before the next one. */
   readonly done?: () => Promise<void>;
   /** Runs after the first success only, before the next op. It records what `restore` needs. */
   readonly record?: (result: Json) => unknown;
-  /** What decides the op's effect, where that is not `args`: a signed URL is new at each try. */
+  /**
+   * Returns what determines the op's effect, if `args` does not, for example because a signed URL changes with each
+   * try.
+   */
   readonly identity?: (args: Json) => unknown;
   /** What a rebuilt session runs in place of this step. */
   readonly replay?: Step;
@@ -52,7 +58,7 @@ export const CANCEL_WITHIN_MS = 10_000;
 /** The work has left its runner. */
 class Relocated extends Error {}
 
-/** See the head of this file. */
+/** The base class of sessions, which runs ops in sequence and recovers from the loss of a runner. */
 export abstract class Session {
   readonly #context: SessionContext;
   protected readonly placement: Placement;
@@ -71,13 +77,13 @@ export abstract class Session {
     this.log = log;
   }
 
-  /** Brings a new and empty session to where the lost one was. */
+  /** Restores a new, empty session to the state of the lost one. */
   protected abstract restore(attempt: (step: Step) => Promise<Json>, how: Restoration): Promise<void>;
 
   /** Runs an op after all earlier ones. @throws EngineError */
   protected run(step: Step | Promise<Step>): Promise<Json> {
     const prepared = Promise.resolve(step);
-    // A failed upload is reported in its turn.
+    // Prevent an unhandled rejection. A failed upload is reported when its op's turn comes.
     prepared.catch(() => undefined);
     return this.inCallOrder(this.inTurn(async () => this.perform(await prepared)));
   }
@@ -100,11 +106,11 @@ export abstract class Session {
     return this.#lastReturn.then(() => call);
   }
 
-  /** Ends the session in order. Its files on the runner are removed. */
+  /** Closes the session cleanly. Its files on the runner are removed. */
   async close(): Promise<void> {
     await this.#last;
     const { open } = this.placement;
-    // A `close` would wait for an op that only the earlier run wanted.
+    // Cancel if the session is ahead, because a `close` would wait for an op that only the earlier run wanted.
     if (open === undefined || this.log.isAhead) return await this.cancel(END_WITHIN_MS);
     const { api, signal } = this.#context;
     // A run that starts while the session closes must not resume it.
@@ -113,7 +119,7 @@ export abstract class Session {
       await this.#attempt({ op: 'close', label: 'close', args: () => ({}), timeoutSec: 60, isUnlogged: true }).then(
         (outcome) => resultOf('close', outcome),
       );
-      // Only now may the same execution open another session.
+      // Wait for the job's end, because only then may the same execution open another session.
       await readJob(api, open.jobId, { until: Date.now() + END_WITHIN_MS, signal }, END_WITHIN_MS / 1_000);
       this.placement.forget();
     } catch (error) {
@@ -123,7 +129,9 @@ export abstract class Session {
     }
   }
 
-  /** Stops whatever runs. If the gateway is away for longer than `withinMs`, the job ends as abandoned or idle. */
+  /**
+   * Stops whatever runs. If the gateway is unavailable for longer than `withinMs`, the job ends as abandoned or idle.
+   */
   async cancel(withinMs: number): Promise<void> {
     this.placement.leaveLine();
     await this.placement.end({ until: Date.now() + withinMs });
@@ -148,25 +156,25 @@ export abstract class Session {
     return { class: faultOf({ code }) === 'input' ? 'input' : 'runner', code, message, op };
   }
 
-  /** Tells about a transfer of this computer. */
+  /** Returns the callbacks that report one of this host's transfers as events. */
   protected moving(label: string, stage: 'upload' | 'download'): Moved {
     const { onEvent, warn } = this.#context;
-    let toldAt = Date.now();
+    let reportedAt = Date.now();
     let isRestartNews = true;
-    const tell = (percent: number): void => {
-      toldAt = Date.now();
+    const report = (percent: number): void => {
+      reportedAt = Date.now();
       onEvent?.({ type: 'progress', label, stage, percent, detail: undefined });
     };
     const moved: Moved = (done, total) => {
-      if (Date.now() < toldAt + PROGRESS_MS) return;
+      if (Date.now() < reportedAt + PROGRESS_MS) return;
       isRestartNews = true;
-      tell((100 * done) / total);
+      report((100 * done) / total);
     };
     const restarted = (why: string): void => {
-      // During an outage, try after try fails before it has shown any progress.
+      // Warn only once until there is progress, because during an outage every try fails.
       if (isRestartNews) onEvent?.({ type: 'warning', why: `${label}: the upload begins again: ${why}` });
       isRestartNews = false;
-      tell(0);
+      report(0);
     };
     const stalled = (why: string): void => {
       onEvent?.({ type: 'warning', why: `${label}: ${why}` });
@@ -232,7 +240,7 @@ export abstract class Session {
     }
   }
 
-  /** Runs an op in the open session. After an error that may pass it tries again. @throws JobLost, Relocated, Diverged */
+  /** Runs an op in the open session, and retries after a transient error. @throws JobLost, Relocated, Diverged */
   async #attempt(step: Step): Promise<Outcome> {
     const { op, label, timeoutSec = this.#context.order.timeoutSec, isUnlogged = false } = step;
     this.#lastOp = op;
@@ -273,9 +281,9 @@ export abstract class Session {
 
   /** Whether the same runner should try again. @throws JobLost, Relocated */
   async #mayRetry({ op, label }: Step, answer: Json, tries: number): Promise<boolean> {
-    const setback = setbackOf(op, answer, tries, op === this.#context.task?.op);
-    if (setback === undefined) return false;
-    const { event, code, message } = setback;
+    const failure = opFailureOf(op, answer, tries, op === this.#context.task?.op);
+    if (failure === undefined) return false;
+    const { event, code, message } = failure;
     if (code === 'op_expired') throw new JobLost(message);
     const next = await this.placement.afterFailure(event, { class: 'runner', code, message, op });
     if (next === 'moved') throw new Relocated();

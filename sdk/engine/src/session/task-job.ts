@@ -1,4 +1,4 @@
-/** What the engine knows of a job of an offered task. Its sender keeps it from one attempt to the next. */
+/** Holds what the engine client knows about a job of an offered task. The sender keeps it between attempts. */
 import { randomUUID } from 'node:crypto';
 import { newRecord, nextPlace, type PlaceRecord } from '../core/next-place.js';
 
@@ -7,16 +7,17 @@ export const TASK_JOB: unique symbol = Symbol.for('reelhost.engine.taskJob');
 
 export class TaskJob {
   record: PlaceRecord;
-  /** All attempts share it, so the gateway sees that a failure has succeeded elsewhere. */
+  /** All attempts share this id, so that the gateway sees when failed work has succeeded on another runner. */
   executionId: string = randomUUID();
-  /** How many jobs it has ordered at the gateway. */
+  /** How many gateway jobs have been ordered for this task's job. */
   orders = 0;
   /** Resolves when this job may run alone. The sender sets it for each attempt. */
   takeTurn: () => Promise<void> = async () => undefined;
 
   /**
-   * @param blockedEnding ends the detail of a runner's progress while the task cannot start there
-   * @param failedOn where the job has failed before this process knew it
+   *
+   * @param blockedEnding the suffix of the detail in a runner's progress while the task cannot start there
+   * @param failedOn the runners on which the job failed before this process knew it
    */
   constructor(
     readonly op: string,
@@ -32,7 +33,8 @@ export class TaskJob {
   }
 
   /**
-   * The attempt was stopped from outside. Its session may stay open for a while, and an execution has only one.
+   * Notes that the attempt was stopped from outside. The next attempt gets a new execution id, because this session may
+   * stay open for a while, and an execution can have only one.
    * @param timedOutOn the runner on which its time ran out
    */
   stopped(timedOutOn: string | undefined): void {

@@ -1,4 +1,4 @@
-/** What both kinds of sessions share: files that come in and go out through the store. */
+/** Implements what both kinds of sessions share: staging and publishing files through the store. */
 import { randomUUID } from 'node:crypto';
 import { basename } from 'node:path';
 import { FileDiffers, OpFailed, ResultsDiffer } from '../errors.js';
@@ -21,7 +21,7 @@ import { Session, type Step } from './session.js';
 
 /** How to stage a file. */
 export interface StageOptions {
-  /** For people. */
+  /** A name for people to read, which appears in events and errors. */
   readonly label?: string;
 }
 
@@ -30,7 +30,7 @@ type OnStored = (object: Digest & { readonly key: string }) => Promise<void>;
 /** An op that ends with a PUT of the session's file `path`. */
 interface Upload extends Pick<Step, 'op' | 'label' | 'timeoutSec'> {
   readonly path: string;
-  /** Without the URL. */
+  /** The op's arguments, without the URL. */
   readonly args: Json;
 }
 
@@ -49,7 +49,7 @@ interface Uploaded {
 }
 
 const ANY_CONTENT = 'application/octet-stream';
-/** Most bytes of an object that is in the store already. The runner's quota is usually lower. */
+/** The size limit for staging an object that is already in the store. The runner's quota is usually lower. */
 const MAX_STAGED_BYTES = 2 ** 40;
 const MAX_INLINE_BYTES = 4 * 1024 ** 2;
 
@@ -72,9 +72,9 @@ export abstract class TransferSession extends Session {
   }
 
   /**
-   * Sends a file of the session to its place. It arrives once and whole, also if the computer is lost meanwhile.
-   * With `isLast` the session closes before the download, so that the runner need not wait for it.
-   * `onStored` runs before the download, once the object would outlast this process.
+   * Sends a file of the session to `to`. It arrives once and whole, even if the runner is lost meanwhile. With `isLast`
+   * the session closes before the download, so that the runner need not wait for it. `onStored` runs before the
+   * download, once the object would outlast this process.
    * @throws OpFailed output_too_large, publish_failed, FileDiffers, StoreFailed
    */
   async publish(
@@ -93,7 +93,8 @@ export abstract class TransferSession extends Session {
   /** Runs an op that ends with a PUT, and delivers the object. */
   protected sent(upload: Upload, to: Destination, delivery: Delivery = {}): Promise<Digest> {
     const sent = this.#send(upload, to, delivery);
-    // A stream's reader and `onStored` may wait for later calls.
+    // Do not enforce call order for a stream or with `onStored`, because the reader or the callback may wait for later
+    // calls.
     if (typeof to === 'string' || 'key' in to) return delivery.onStored === undefined ? this.inCallOrder(sent) : sent;
     return sent.catch((error: unknown) => {
       if (isMissingObject(error) || error instanceof ResultsDiffer)
@@ -107,7 +108,8 @@ export abstract class TransferSession extends Session {
     const number = this.#published;
     const first = await this.inTurn(async () => {
       const uploaded = await this.#upload(upload, number);
-      // The earlier run may have taken the object. That is settled now, before another call changes the session.
+      // The earlier run may have removed the object after delivering it. Check that before another call changes the
+      // session.
       if (!this.log.isRepeating || !(await this.places.isMissing(uploaded.key))) return uploaded;
       const isDelivered = delivery.onStored === undefined && (await this.places.holds(to, digestOf(uploaded.result)));
       return isDelivered ? { ...uploaded, isDelivered } : await this.#uploadAgain(upload, uploaded);
@@ -126,7 +128,7 @@ export abstract class TransferSession extends Session {
     return await this.#deliver(await this.inTurn(() => this.#uploadAgain(upload, first)), upload.label, to, delivery);
   }
 
-  /** Without a `number` the op is not one of the program's, and gets a key that no run will look for. */
+  /** Runs an upload op. Without a `number` the op is not one of the program's, and gets a random key. */
   async #upload({ op, label, timeoutSec, args }: Upload, number?: number): Promise<Uploaded> {
     const { store } = this.places;
     let key = '';
@@ -146,7 +148,11 @@ export abstract class TransferSession extends Session {
     return { key, result, changeCount: this.changeCount };
   }
 
-  /** Later ops, of this run or an earlier one, may have replaced the file. @throws ResultsDiffer */
+  /**
+   * Uploads a file again after its object has gone. Later ops, of this run or an earlier one, may have replaced the
+   * file.
+   * @throws ResultsDiffer
+   */
   async #uploadAgain(upload: Upload, first: Uploaded): Promise<Uploaded> {
     const { op, path, label } = upload;
     const publish = op === 'publish' ? upload : this.#publishing(path, label, ANY_CONTENT);
@@ -161,7 +167,7 @@ export abstract class TransferSession extends Session {
     if (this.changeCount !== first.changeCount) throw new ResultsDiffer(label, first.result, copy?.result ?? null);
     if (!this.log.isAhead) return await this.#upload(upload);
     await this.placement.startOver(`the earlier run's session no longer has this ${path}`);
-    // The rebuilt session has repeated a render already.
+    // Try to publish the file first, because rebuilding the session may already have repeated the render.
     return (await uploadCopy()) ?? (await this.#upload(upload));
   }
 
@@ -179,14 +185,14 @@ export abstract class TransferSession extends Session {
       if (digest.bytes > this.#maxOutputBytes) {
         throw new FileDiffers(`the runner has sent ${digest.bytes} bytes, more than maxOutputBytes`);
       }
-      // A gateway may clear a job's staging folder when the job ends.
+      // Move the object first, because a gateway may clear a job's staging folder when the job ends.
       if (isLast || onStored !== undefined) key = await this.places.keep(key, digest.bytes);
       await onStored?.({ key, ...digest });
       if (isLast) await this.close();
       await this.places.deliver(key, digest, to, this.moving(label, 'download'));
       return digest;
     } catch (error) {
-      // Nobody will take this object. A bucket would keep it for ever.
+      // Remove the object, because nobody will fetch it and a bucket would keep it for ever.
       if (error instanceof FileDiffers || isLastingRefusal(error))
         await this.places.store.remove([key]).catch(() => undefined);
       throw error;
@@ -206,7 +212,8 @@ export abstract class TransferSession extends Session {
   protected async staging(source: Source, path: string, options: StageOptions): Promise<{ step: Step; key: string }> {
     const { label = `stage ${path}` } = options;
     if (isStored(source)) {
-      // A closure over `source` would also keep a `Buffer` alive, through the step of the other branch.
+      // Capture a separate variable, because a closure over `source` would also keep a `Buffer` alive through the other
+      // branch's step.
       const stored = source;
       const { key } = stored;
       const identity = async (): Promise<unknown> => [

@@ -20,7 +20,7 @@ it('a delete removes a path and everything beneath it, and nothing beside it', (
   expect(deleted).toEqual(['src']);
 });
 
-it('a path that was deleted and written again is there', () => {
+it('a path that was deleted and written again exists', () => {
   expect(fold([drop('a'), write('a', '1')])).toEqual({
     written: [{ path: 'a', sha256: '1', blobKey: '1.bin' }],
     deleted: [],

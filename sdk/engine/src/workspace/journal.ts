@@ -1,9 +1,10 @@
 /**
- * Remembers in the store what a workspace consists of, because the computer that holds it may be lost (The engine's
- * workspace journal). Each change has an entry `{seq}.json` and each written file its content `{seq}.bin`. The width of
- * the number is fixed, so a listing has the order of the changes.
+ * Records a workspace's changes in the store, because the runner that holds it may be lost (see "The engine's workspace
+ * journal" in the specification). Each change has an entry `{seq}.json`, and each written file has its content in
+ * `{seq}.bin`. The number has a fixed width, so a listing is in the order of the changes.
  *
- * The entries of earlier runs count only for a program that continues. Any other makes its changes again, perhaps other ones.
+ * The entries of earlier runs apply only to a program that continues. Any other program makes its changes again, and
+ * may make different ones.
  */
 import { posix } from 'node:path';
 import { buffer } from 'node:stream/consumers';
@@ -23,7 +24,7 @@ export interface Entry {
   readonly recordedAt: string;
 }
 
-/** A file that must be there again. */
+/** A file that a restored workspace must contain. */
 export interface Written {
   readonly path: string;
   readonly sha256: string;
@@ -35,7 +36,7 @@ export interface StoredContent extends Digest {
   readonly blobKey: string;
 }
 
-/** What all changes come to: the last write of each path, and the paths whose last change was a delete. */
+/** The net effect of all changes: the last write of each path, and the paths whose last change was a delete. */
 export interface Folded {
   readonly written: readonly Written[];
   readonly deleted: readonly string[];
@@ -45,7 +46,7 @@ export interface Folded {
 export class Journal {
   readonly #entries: Entry[] = [];
   #earlierKeys: string[] | undefined;
-  /** The entries of earlier runs that count. Undefined until that is decided. */
+  /** The adopted entries of earlier runs. It is undefined until they have been adopted or dropped. */
   #earlier: Entry[] | undefined;
   #last: Promise<unknown> = Promise.resolve();
 
@@ -104,12 +105,12 @@ export class Journal {
     return fold(this.#earlier ?? []);
   }
 
-  /** The workspace does not outlive its execution, and neither does its journal. */
+  /** Removes the journal, which like its workspace does not outlive the execution. */
   async remove(store: FileStore): Promise<void> {
     await removeAll(store, this.prefix);
   }
 
-  /** One change after the other, in the order of the calls. */
+  /** Appends an entry. Entries are stored one at a time, in the order of the calls. */
   #add<Change extends Omit<Entry, 'sequence' | 'path' | 'recordedAt'>>(
     path: string,
     change: (name: string) => Promise<Change>,
@@ -127,7 +128,9 @@ export class Journal {
     return result;
   }
 
-  /** A `hydrate` of the earlier run may still read that run's files, so they are not overwritten. */
+  /**
+   * Numbers this run's entries after the earlier run's, because a `hydrate` of that run may still be reading its files.
+   */
   async #firstFreeSequence(): Promise<number> {
     const last = (await this.#listEarlier()).at(-1);
     return last === undefined ? 0 : Number.parseInt(last.slice(this.prefix.length), 10) + 1;

@@ -1,7 +1,7 @@
 /**
- * A Remotion project on another computer, for an agent that writes, builds and renders. Everything that is written or
- * staged goes into a journal. If the computer is lost, another one gets the workspace from there, and the interrupted op
- * runs again. What commands have made is not in the journal: run them again.
+ * Manages a Remotion project on a runner, for an agent that writes, builds and renders. Everything that is written or
+ * staged goes into a journal. If the runner is lost, another one restores the workspace from the journal, and the
+ * interrupted op runs again. The journal lacks what commands have made, so they must be run again.
  *
  * A restarted program that departs from its earlier run gets a new workspace, in which its commands are repeated too.
  * So does a program whose session was evicted while it was silent.
@@ -20,7 +20,7 @@ import { isReadOnly, type Step } from '../session/session.js';
 import { type StageOptions, TransferSession } from '../session/transfer-session.js';
 import type { Folded, Journal, StoredContent } from './journal.js';
 
-/** How a command ended. Another exit code than 0 is no error: an agent reads why a build fails. */
+/** How a command ended. A non-zero exit code is not an error, because an agent needs to read why a build fails. */
 export interface CommandEnd {
   readonly exitCode: number;
   readonly stdout: string;
@@ -35,7 +35,7 @@ export interface WorkspaceEntry {
   readonly bytes: number;
 }
 
-/** Files of one hydrate op. Each has a URL, and an op has at most 4 MiB. */
+/** The most files in one `hydrate` op. Each file has a URL, and an op is limited to 4 MiB. */
 const FILES_AT_ONCE = 1_000;
 /** The extensions from which Remotion derives a codec. */
 const FORMATS = new Set([
@@ -126,7 +126,7 @@ export class WorkspaceSession extends TransferSession {
   }
 
   /**
-   * Renders a composition and sends the film to its place. `args` are flags of `remotion render`. The extension of
+   * Renders a composition and sends the result to `to`. `args` are flags of `remotion render`. The extension of
    * `outputName`, or else of the destination, chooses the format.
    * @throws OpFailed render_failed with the end of its output
    */
@@ -137,14 +137,18 @@ export class WorkspaceSession extends TransferSession {
   ): Promise<Digest> {
     const { args = [], label = `render ${compositionId}`, timeoutSec } = options;
     const { outputName = `${compositionId}${formatOf(to)}` } = options;
-    // Remotion reads `.mov` as ProRes, which refuses `--crf`. Such a destination has always got H.264.
+    // Remotion encodes `.mov` as ProRes, which refuses `--crf`. For compatibility, such a destination gets H.264 by
+    // default.
     const isMov = options.outputName === undefined && outputName.endsWith('.mov');
     const codec = isMov && !args.some((flag) => /^--(?:codec|prores-profile)\b/.test(flag)) ? ['--codec=h264'] : [];
     const request = { compositionId, args: [...args, ...codec], outputName };
     return await this.sent({ op: 'render', label, timeoutSec, path: `out/${outputName}`, args: request }, to);
   }
 
-  /** Runners say `not_found` for an absent path, and ours said `invalid_path` up to 0.2.0. Callers keep getting that. */
+  /**
+   * Reports `not_found` as `invalid_path`, which callers expect because our runners up to 0.2.0 sent it for an absent
+   * path.
+   */
   protected override async perform(step: Step): Promise<Json> {
     const result = await super.perform(step).catch((error: unknown) => {
       if (!(error instanceof OpFailed) || error.reason !== 'not_found') throw error;
@@ -183,7 +187,7 @@ export class WorkspaceSession extends TransferSession {
   }
 }
 
-/** A stream, or a name such as `film.tmp`, names no format and gets an MP4. */
+/** Returns the destination's extension, or `.mp4` for a stream or a name such as `film.tmp` that names no format. */
 function formatOf(to: Destination): string {
   const extension = extname(typeof to === 'string' ? to : 'key' in to ? to.key : '').toLowerCase();
   return FORMATS.has(extension) ? extension : '.mp4';

@@ -9,7 +9,7 @@ import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { type ExecutorFault, sandboxStrength } from '@reelhost/daemon/executor-fault';
 import { removeTree } from '@reelhost/daemon/folder-tree';
-import { claimPrivateFolder, hasRoom } from '@reelhost/daemon/internal';
+import { claimPrivateFolder, hasSpace } from '@reelhost/daemon/internal';
 import { openScratch } from '@reelhost/session-ops/process/scratch';
 import { sandboxAdvice } from './probe/advice.js';
 import { askFfmpeg } from './probe/capabilities.js';
@@ -136,7 +136,7 @@ export class ToolchainWatch {
   #remakeScratch(): boolean {
     const isOurs = (folder: string): boolean => claimPrivateFolder([folder]) !== undefined;
     const base = dirname(this.#scratch);
-    return isOurs(base) && hasRoom(base) && isOurs(this.#scratch);
+    return isOurs(base) && hasSpace(base) && isOurs(this.#scratch);
   }
 
   async #tryStart(): Promise<void> {

@@ -4,7 +4,7 @@
  */
 import { existsSync, mkdtempSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { claimPrivateFolder, hasRoom, lastingSocketFolder } from '@reelhost/daemon/internal';
+import { claimPrivateFolder, hasSpace, lastingSocketFolder } from '@reelhost/daemon/internal';
 import { ownUser } from '@reelhost/protocol';
 import type { UpConfig } from '../../config/config.js';
 import { digestOf } from '../../config/config-source.js';
@@ -19,7 +19,7 @@ export function lastingSocket(config: UpConfig, env: NodeJS.ProcessEnv): string 
   if (!config.broker.enabled || !belongsToLogin(config, env)) return undefined;
   const usual = lastingSocketFolder();
   // Avoid a folder granted to a sandbox, which would see the sockets that the broker recreates after `/tmp` is emptied.
-  if (!hasRoom(dirname(usual)) || isGranted(usual, config)) return undefined;
+  if (!hasSpace(dirname(usual)) || isGranted(usual, config)) return undefined;
   // If another user has taken the usual name, use the last host's folder, where waiting commands reconnect.
   const last = notedAddress(config.stateDir)?.lasting?.socket;
   const folders = last === undefined ? [usual] : [usual, dirname(last)];

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
 import {
   claimPrivateFolder,
-  hasRoom,
+  hasSpace,
   isOtherPidNamespace,
   pidNamespace,
   scratchFolder,
@@ -39,7 +39,7 @@ export async function openScratch(
  */
 function privateBase(variables: Readonly<Record<string, string | undefined>>): string | undefined {
   const runtime = variables['XDG_RUNTIME_DIR'] ?? '';
-  const needsRuntime = runtime.startsWith('/') && !hasRoom(tmpdir());
+  const needsRuntime = runtime.startsWith('/') && !hasSpace(tmpdir());
   return claimPrivateFolder([...(needsRuntime ? [join(runtime, 'reelhost')] : []), scratchFolder()]);
 }
 

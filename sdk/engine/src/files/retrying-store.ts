@@ -1,13 +1,13 @@
-/** A client's own store, for running work: its calls outlast a bucket that answers that it is away, as transfers do. */
+/** Wraps a client's own store for running work, so that its calls survive an outage of the bucket, as transfers do. */
 import { OutageBudget } from '@reelhost/daemon/internal/network-limits';
 import { sleep } from '../gateway/gateway-api.js';
 import type { FileStore } from './file-store.js';
 
 /**
- * Repeats the calls that `openBucket` fails with `isAway`. The bucket does not wait that long itself, because it would
- * also hold up a cancel, a cleanup and a gateway's start.
+ * Retries the calls that `openBucket` fails with `isAway`. The bucket does not retry that long itself, because that
+ * would also delay a cancel, a cleanup and a gateway's start.
  */
-export function patientStore(store: FileStore, signal: AbortSignal | undefined): FileStore {
+export function retryingStore(store: FileStore, signal: AbortSignal | undefined): FileStore {
   const repeated = async <T>(call: () => Promise<T>): Promise<T> => {
     const budget = new OutageBudget();
     for (;;) {
