@@ -116,14 +116,14 @@ export class Engine {
       files: this.files,
       warn: (text) => this.#warn(text),
       media: (work, options) => this.#media(work, options, 'encode'),
-      route: (options, patience) => {
+      route: (options, retryOptions) => {
         const { order, mayMove } = this.#context(options, {
           jobType: 'video.compile',
           executionId: '',
           stepId: '',
           spec: {},
         });
-        return findRoute(this.#api, order, mayMove, patience);
+        return findRoute(this.#api, order, mayMove, retryOptions);
       },
     };
   }

@@ -51,7 +51,7 @@ export class GatewayContact {
     this.#answeredAt = now;
     this.#failingSince = undefined;
     if (this.outage !== undefined || Math.abs(now - this.#recordedAt) >= RECORD_EVERY_MS) this.#record(now);
-    if (this.outage !== undefined) this.#tell(undefined);
+    if (this.outage !== undefined) this.#notify(undefined);
   }
 
   failed(why: string, now: number = Date.now()): void {
@@ -61,10 +61,10 @@ export class GatewayContact {
     const recorded = this.#recorded();
     const isNewer = own !== undefined && own > (recorded ?? 0);
     if (isNewer) this.#record(own);
-    this.#tell({ gateway: addressOf(this.gateway), why, answeredAt: isNewer ? own : recorded });
+    this.#notify({ gateway: addressOf(this.gateway), why, answeredAt: isNewer ? own : recorded });
   }
 
-  #tell(outage: GatewayOutage | undefined): void {
+  #notify(outage: GatewayOutage | undefined): void {
     this.outage = outage;
     for (const listener of this.#listeners) listener(outage);
   }

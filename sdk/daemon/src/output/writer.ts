@@ -77,7 +77,7 @@ export class OutputWriter {
   /** The job's pieces, oldest first. */
   #kept: Kept[] = [];
   /** Bytes that the last piece may still take. */
-  #room = 0;
+  #spaceInPiece = 0;
   #offset = 0;
   #isInGap = false;
   #unmeasured = Number.POSITIVE_INFINITY;
@@ -160,11 +160,11 @@ export class OutputWriter {
   #append(run: Omit<Piece, 'offset'>, stream: OutputStream, bytes: Uint8Array): void {
     this.#requireSpace(run.run);
     const isValue = this.#isValue(stream);
-    if (isValue && this.#kept.at(-1)?.isValue !== true) this.#room = 0;
-    const last = this.#room > 0 ? this.#kept.at(-1) : undefined;
+    if (isValue && this.#kept.at(-1)?.isValue !== true) this.#spaceInPiece = 0;
+    const last = this.#spaceInPiece > 0 ? this.#kept.at(-1) : undefined;
     const kept = last ?? { piece: { ...run, offset: this.#offset }, isValue, bytes: 0 };
-    if (last === undefined) this.#room = this.#makeRoom(run.run, isValue);
-    const length = Math.min(bytes.length, this.#room, MAX_RECORD_BYTES);
+    if (last === undefined) this.#spaceInPiece = this.#makeSpace(run.run, isValue);
+    const length = Math.min(bytes.length, this.#spaceInPiece, MAX_RECORD_BYTES);
     const header = Buffer.allocUnsafe(HEADER_BYTES);
     header.writeUInt8(STREAMS.indexOf(stream) + 1);
     header.writeUIntBE(length, 1, 3);
@@ -181,7 +181,7 @@ export class OutputWriter {
     }
     if (last === undefined) this.#kept.push(kept);
     kept.bytes += length;
-    this.#room -= length;
+    this.#spaceInPiece -= length;
     this.#offset += length;
     this.#unmeasured += length;
     this.#isInGap = false;
@@ -239,7 +239,7 @@ export class OutputWriter {
   }
 
   /** Evicts pieces until the output is below its limit. @returns the size of the next piece */
-  #makeRoom(run: number, isValue: boolean): number {
+  #makeSpace(run: number, isValue: boolean): number {
     const limit = (isValue && this.limits.maxValueBytes) || this.limits.maxOutputBytes;
     for (;;) {
       const competitors = this.#kept.filter((kept) => kept.piece.run !== run || (kept.isValue === true) === isValue);
@@ -275,7 +275,7 @@ export class OutputWriter {
 
   #skipTo(offset: number, gap: GapReason): void {
     this.#offset = offset;
-    this.#room = 0;
+    this.#spaceInPiece = 0;
     if (this.#run !== undefined) this.#isInGap ||= markGap(this.#folder, { ...this.#run, offset, gap });
   }
 }

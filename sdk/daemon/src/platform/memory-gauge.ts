@@ -18,7 +18,7 @@ export class MemoryGauge {
   atMost = 0;
   #members: readonly number[] = [];
   /** The members that the last poll has seen for the first time. */
-  #newcomers: ReadonlySet<number> = new Set();
+  #newPids: ReadonlySet<number> = new Set();
   #exact: { readonly bytes: number; readonly atMost: number; readonly until: number } | undefined;
 
   /** @param fileBytes the size of the tree's files that lie in memory */
@@ -26,7 +26,7 @@ export class MemoryGauge {
 
   poll(members: readonly number[]): void {
     const known = new Set(this.#members);
-    this.#newcomers = new Set(members.filter((pid) => !known.has(pid)));
+    this.#newPids = new Set(members.filter((pid) => !known.has(pid)));
     this.#members = members;
     this.atMost = processMemoryBytes(members) + this.fileBytes();
   }
@@ -38,7 +38,7 @@ export class MemoryGauge {
       const estimate = this.#exact.bytes + Math.max(0, this.atMost - this.#exact.atMost);
       if (estimate <= limitBytes) return estimate;
     }
-    const { privateBytes, sharedBytes } = proportionalMemory(this.#members, this.#newcomers);
+    const { privateBytes, sharedBytes } = proportionalMemory(this.#members, this.#newPids);
     // Take the larger figure, because a mapped file of /dev/shm is in both.
     const bytes = privateBytes + Math.max(sharedBytes, this.fileBytes());
     const now = performance.now();

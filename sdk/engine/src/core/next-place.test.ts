@@ -150,7 +150,7 @@ describe('in the queue', () => {
   });
 
   test('a job that left a busy host accepts it again if the other host has become busy too', () => {
-    const record = { ...retry, setbacks: [{ kind: 'blocked', runnerId: 'b' }] };
+    const record = { ...retry, failures: [{ kind: 'blocked', runnerId: 'b' }] };
     expect(queued(record, ['a', 'b'], 0)).toEqual([{ avoid: ['a'], needs: 'working' }]);
   });
 

@@ -49,7 +49,7 @@ export interface PlaceRecord {
   /** The work is a job of an offered task. */
   readonly isTask: boolean;
   /** The failures of this attempt, oldest first. */
-  readonly setbacks: readonly { readonly kind: Kind; readonly runnerId: RunnerId }[];
+  readonly failures: readonly { readonly kind: Kind; readonly runnerId: RunnerId }[];
   /** The runners on which earlier attempts have failed, oldest first. */
   readonly failedOn: readonly string[];
 }
@@ -114,7 +114,7 @@ export interface Outlook {
 }
 
 export function newRecord(isTask: boolean): PlaceRecord {
-  return { isTask, setbacks: [], failedOn: [] };
+  return { isTask, failures: [], failedOn: [] };
 }
 
 export function nextPlace(record: PlaceRecord, event: PlaceEvent, at: Whereabouts): Decision {
@@ -145,8 +145,8 @@ export function isMet({ needs }: Choice, { reason, freeSlots, readyRunners = 0 }
   return needs === 'free' ? freeSlots > 0 : needs !== 'ready' || readyRunners > 0;
 }
 
-export function countOf({ setbacks }: PlaceRecord, kind: Kind): number {
-  return setbacks.filter((failure) => failure.kind === kind).length;
+export function countOf({ failures }: PlaceRecord, kind: Kind): number {
+  return failures.filter((failure) => failure.kind === kind).length;
 }
 
 const FAULTS: readonly Kind[] = ['host', 'suspect', 'unsuited', 'lacking'];
@@ -156,7 +156,7 @@ const RUN_FAILURES: readonly Kind[] = ['crashed', 'lost', 'input'];
 
 function beginAttempt(earlier: PlaceRecord): Decision {
   const failedOn = latest([...earlier.failedOn, ...runnersOf(earlier, [...FAULTS, ...RUN_FAILURES])]);
-  const record = { ...earlier, setbacks: [], failedOn };
+  const record = { ...earlier, failures: [], failedOn };
   return { record, choices: preferences(record, 'nothing'), otherwise: 'stay' };
 }
 
@@ -234,7 +234,7 @@ function preferences(record: PlaceRecord, last: Choice['needs'], passing: readon
     .map((shunned) => latest([...shunned, ...barred]))
     .filter((avoid, at, all) => avoid.length > (all[at + 1] ?? barred).length);
   // If a barred runner has received the job again, the last resort does not avoid that runner.
-  const current = last === 'nothing' ? record.setbacks.at(-1)?.runnerId : undefined;
+  const current = last === 'nothing' ? record.failures.at(-1)?.runnerId : undefined;
   return [
     ...preferred.map((avoid): Choice => ({ avoid, needs: 'working' })),
     { avoid: barred.filter((id) => id !== current), needs: last },
@@ -249,7 +249,7 @@ function decide(
   choose: (record: PlaceRecord) => Choice[],
   otherwise: Decision['otherwise'] = 'end',
 ): Decision {
-  const record = { ...before, setbacks: [...before.setbacks, { kind, runnerId }] };
+  const record = { ...before, failures: [...before.failures, { kind, runnerId }] };
   return { record, otherwise, choices: countOf(record, kind) > MAX_FAILURES[kind] ? [] : choose(record) };
 }
 
@@ -257,8 +257,8 @@ function elsewhere({ avoided, runnerId }: Whereabouts): Choice {
   return { avoid: latest([...avoided, runnerId]), needs: 'connected' };
 }
 
-function runnersOf({ setbacks }: PlaceRecord, kinds: readonly Kind[]): string[] {
-  return latest(setbacks.filter(({ kind }) => kinds.includes(kind)).map(({ runnerId }) => runnerId));
+function runnersOf({ failures }: PlaceRecord, kinds: readonly Kind[]): string[] {
+  return latest(failures.filter(({ kind }) => kinds.includes(kind)).map(({ runnerId }) => runnerId));
 }
 
 /** Keeps only the last occurrence of each runner, and at most as many runners as an order can avoid. */

@@ -21,7 +21,7 @@ export interface Fleet {
   readonly files: FileStore;
   warn(text: string): void;
   media<T>(work: (session: MediaSession) => Promise<T>, options: WorkOptions): Promise<T>;
-  route(options: WorkOptions, patience: RetryOptions): Promise<Route>;
+  route(options: WorkOptions, retryOptions: RetryOptions): Promise<Route>;
 }
 
 /** The options of an encode's jobs. Limits apply to each job separately. */
@@ -148,21 +148,21 @@ export class JobGroup {
 
   async #open(): Promise<void> {
     const { signal, onUnmet } = this.options;
-    const patience = { until: Date.now() + FIRST_ANSWER_WITHIN_MS, signal };
-    this.#wasInterrupted = await cancelStaleJobs(this.fleet.api, `${this.#id}:`, patience);
+    const retryOptions = { until: Date.now() + FIRST_ANSWER_WITHIN_MS, signal };
+    this.#wasInterrupted = await cancelStaleJobs(this.fleet.api, `${this.#id}:`, retryOptions);
     await this.sweep();
-    const { unmet } = await this.fleet.route(this.optionsFor({}), patience);
-    if (typeof unmet === 'string') onUnmet?.(unmet, await this.#missing(patience));
+    const { unmet } = await this.fleet.route(this.optionsFor({}), retryOptions);
+    if (typeof unmet === 'string') onUnmet?.(unmet, await this.#missing(retryOptions));
   }
 
   /**
    * Lists the required names that no runner offers. Each name is routed alone, because the gateway reports them only in
    * a text.
    */
-  async #missing(patience: RetryOptions): Promise<{ list: string; name: string }[]> {
+  async #missing(retryOptions: RetryOptions): Promise<{ list: string; name: string }[]> {
     const options = this.optionsFor({});
     const isUnmet = async (requires: NonNullable<WorkOptions['requires']>): Promise<boolean> =>
-      (await this.fleet.route({ ...options, requires }, patience)).reason === 'unmet';
+      (await this.fleet.route({ ...options, requires }, retryOptions)).reason === 'unmet';
     const missing: { list: string; name: string }[] = [];
     if (await isUnmet({})) return missing;
     for (const [list, names] of Object.entries(options.requires ?? {}))

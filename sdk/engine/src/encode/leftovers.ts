@@ -6,15 +6,15 @@ import type { GatewayApi, Json, RetryOptions } from '../gateway/gateway-api.js';
 import { cancelJob, readJob } from '../gateway/job.js';
 
 /** Cancels the group's waiting and running jobs. @returns whether there were any @throws GatewayAway, Refused */
-export async function cancelStaleJobs(api: GatewayApi, prefix: string, patience: RetryOptions): Promise<boolean> {
+export async function cancelStaleJobs(api: GatewayApi, prefix: string, retryOptions: RetryOptions): Promise<boolean> {
   let count = 0;
   // Cancel the waiting jobs first, or they would take the slots that the running ones free.
   for (const state of ['waiting', 'running']) {
     for (let cursor: unknown = ''; typeof cursor === 'string'; ) {
       const query: URLSearchParams = new URLSearchParams({ state, find: prefix, cursor });
-      const { body } = await api.call('GET', `/jobs?${query}`, undefined, patience);
+      const { body } = await api.call('GET', `/jobs?${query}`, undefined, retryOptions);
       const stale = ((body['jobs'] ?? []) as Json[]).filter((job) => belongs(job, prefix));
-      await Promise.all(stale.map(({ id }) => cancelJob(api, String(id), patience)));
+      await Promise.all(stale.map(({ id }) => cancelJob(api, String(id), retryOptions)));
       count += stale.length;
       cursor = body['next'];
     }

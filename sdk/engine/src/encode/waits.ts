@@ -26,8 +26,8 @@ export async function withWaits<T>(
     if (jobs.size === 0 || [...jobs].some(({ runs }) => runs)) return undefined;
     return unserved ?? [...jobs].find(({ wait }) => wait !== undefined)?.wait;
   };
-  const route: Fleet['route'] = async (options, patience) => {
-    const found = await fleet.route(options, patience);
+  const route: Fleet['route'] = async (options, retryOptions) => {
+    const found = await fleet.route(options, retryOptions);
     unserved =
       found.reason === 'busy' || found.reason === 'avoided' ? undefined : { why: found.message, isBusy: false };
     return found;

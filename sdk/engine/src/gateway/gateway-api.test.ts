@@ -13,7 +13,7 @@ type Reply = readonly [status: number, text: string];
 const OWN: Reply = [200, '{"id":"j"}'];
 /** The words of Go's HTTP server, and so of both Traefik and ReelBolt's gateway. */
 const PLAIN_404: Reply = [404, '404 page not found\n'];
-const patience = { until: Number.POSITIVE_INFINITY };
+const retryOptions = { until: Number.POSITIVE_INFINITY };
 
 /** Without a reply it drops the connection. */
 async function serve(reply: (path: string) => Reply | undefined): Promise<string> {
@@ -32,11 +32,11 @@ it.for<Reply>([PLAIN_404, [429, '{"message":"rate limit"}'], [524, '<h1>timeout<
   async (page) => {
     const pages: Reply[] = [];
     const api = new GatewayApi(await serve(() => pages.pop() ?? OWN), 'token');
-    await api.call('GET', '/jobs/j', undefined, patience);
+    await api.call('GET', '/jobs/j', undefined, retryOptions);
     for (const path of ['/sessions/s/ops', '/files/url']) {
       for (const count of [1, 2]) {
         pages.push(...Array<Reply>(count).fill(page));
-        expect((await api.call('POST', path, {}, patience)).body).toEqual({ id: 'j' });
+        expect((await api.call('POST', path, {}, retryOptions)).body).toEqual({ id: 'j' });
       }
     }
   },
@@ -46,10 +46,10 @@ it('does not wait for a wrong address, a route that the gateway lacks, or a requ
   const replies: Record<string, Reply> = { '/internal/v1/routing': PLAIN_404, '/internal/v1/jobs': [413, 'too large'] };
   const url = await serve((path) => (path.startsWith('/wrong') ? PLAIN_404 : (replies[path] ?? OWN)));
   const [wrong, right] = [new GatewayApi(`${url}/wrong`, 'token'), new GatewayApi(url, 'token')];
-  for (const path of ['/routing', '/jobs']) expect((await wrong.call('POST', path, {}, patience)).status).toBe(404);
-  await right.call('GET', '/jobs/j', undefined, patience);
-  expect((await right.call('POST', '/routing', {}, patience)).status).toBe(404);
-  expect((await right.call('POST', '/jobs', {}, patience)).status).toBe(413);
+  for (const path of ['/routing', '/jobs']) expect((await wrong.call('POST', path, {}, retryOptions)).status).toBe(404);
+  await right.call('GET', '/jobs/j', undefined, retryOptions);
+  expect((await right.call('POST', '/routing', {}, retryOptions)).status).toBe(404);
+  expect((await right.call('POST', '/jobs', {}, retryOptions)).status).toBe(413);
 });
 
 function newStateDir(): string {
@@ -72,7 +72,7 @@ it('after a restart waits for the address that has answered, but not for a misty
   const callAnew = (address: string, dropped: number, countsFrom?: number) => {
     drops = dropped;
     const api = new GatewayApi(address, 'token', new GatewayContact(stateDir, address, countsFrom));
-    return api.call('GET', '/jobs/j', undefined, patience).then(
+    return api.call('GET', '/jobs/j', undefined, retryOptions).then(
       ({ status }) => status,
       ({ code }) => code,
     );
@@ -94,7 +94,8 @@ it('treats a late response as an outage, unless the request is expected to take 
   const heard: string[] = [];
   const contact = { isKnown: true, answered: () => heard.push('answer'), failed: (why) => heard.push(why) };
   const api = new GatewayApi(url, 'token', contact);
-  for (const path of ['/routing', '/sessions/s/ops', '/jobs/j?wait=30s']) await api.call('POST', path, {}, patience);
+  for (const path of ['/routing', '/sessions/s/ops', '/jobs/j?wait=30s'])
+    await api.call('POST', path, {}, retryOptions);
   expect(heard).toEqual(['it does not answer', 'answer', 'answer', 'answer']);
 });
 

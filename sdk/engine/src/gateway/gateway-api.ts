@@ -87,11 +87,11 @@ export class GatewayApi {
   }
 
   /** Resolves with any answer that another try would not change. @throws GatewayAway, NotDeployed, Refused, Cancelled */
-  async call(method: string, path: string, body: Json | undefined, patience: RetryOptions): Promise<Answer> {
+  async call(method: string, path: string, body: Json | undefined, retryOptions: RetryOptions): Promise<Answer> {
     const soon = Date.now() + FIRST_ANSWER_WITHIN_MS;
     let last = 'it does not answer';
     for (let tries = 0; ; tries += 1) {
-      const answer = await this.#ask(method, path, body, patience.signal);
+      const answer = await this.#request(method, path, body, retryOptions.signal);
       if (!(answer instanceof Error)) {
         this.#hasAnswered = true;
         this.outage = undefined;
@@ -111,14 +111,14 @@ export class GatewayApi {
       if (!this.#hasAnswered && UNKNOWN_CA.test(last)) throw new GatewayAway(`${this.#base}: ${last}; ${TRUST_ADVICE}`);
       this.#contact?.failed(last);
       const rest =
-        (this.#hasAnswered || this.#isConfirmed ? patience.until : Math.min(patience.until, soon)) - Date.now();
+        (this.#hasAnswered || this.#isConfirmed ? retryOptions.until : Math.min(retryOptions.until, soon)) - Date.now();
       if (rest <= 0) throw new GatewayAway(`the gateway at ${this.#base} is unavailable: ${last}`);
-      await sleep(Math.min(FIRST_PAUSE_MS * 2 ** tries, LAST_PAUSE_MS, rest), patience.signal);
+      await sleep(Math.min(FIRST_PAUSE_MS * 2 ** tries, LAST_PAUSE_MS, rest), retryOptions.signal);
     }
   }
 
   /** Makes one try. Once the address is confirmed, a reply that is not the gateway's own counts as an outage. */
-  async #ask(method: string, path: string, body: Json | undefined, signal?: AbortSignal): Promise<Answer | Error> {
+  async #request(method: string, path: string, body: Json | undefined, signal?: AbortSignal): Promise<Answer | Error> {
     let reply = await this.#try(method, path, body, signal);
     this.#isConfirmed ||= this.#contact?.isKnown === true;
     if (this.#isConfirmed && isPlainNoRoute(reply) && !SPECIFIED.test(`${method} ${path}`)) {

@@ -66,13 +66,13 @@ export async function createJob(
   api: GatewayApi,
   order: JobOrder,
   purpose: string,
-  patience: RetryOptions,
+  retryOptions: RetryOptions,
 ): Promise<{ readonly id: string; readonly isNew: boolean } | undefined> {
   const { maxOutputBytes, idleTimeoutSec, ...rest } = order;
   const key = createHash('sha256').update(`${order.executionId}|${order.stepId}|0|${purpose}`).digest('hex');
   const body = { ...rest, iteration: 0, purpose, idempotencyKey: key, limits: { maxOutputBytes, idleTimeoutSec } };
   const evictWhenSilent = order.abandonAfterSec === undefined;
-  const answer = await api.call('POST', '/jobs', { ...body, evictWhenSilent }, patience);
+  const answer = await api.call('POST', '/jobs', { ...body, evictWhenSilent }, retryOptions);
   if (answer.status >= 300) throw new Refused(`the gateway refuses the job: ${messageOf(answer)}`);
   const { id, state, cancel, created } = answer.body;
   if (isOver(answer.body) || cancel != null) return undefined;
@@ -85,12 +85,12 @@ export async function createJob(
 export async function readJob(
   api: GatewayApi,
   jobId: string,
-  patience: RetryOptions,
+  retryOptions: RetryOptions,
   waitSec = 0,
   until: 'started' | 'finished' = 'finished',
 ): Promise<Json> {
   const wait = waitSec === 0 ? '' : `?wait=${waitSec}s&until=${until}`;
-  const answer: Answer = await api.call('GET', `/jobs/${jobId}${wait}`, undefined, patience);
+  const answer: Answer = await api.call('GET', `/jobs/${jobId}${wait}`, undefined, retryOptions);
   if (answer.status !== 200) throw new Refused(`the job is gone: ${messageOf(answer)}`);
   return answer.body;
 }
@@ -116,15 +116,20 @@ export function whyOver({ state, cancel, error }: Json): JobLost | Cancelled {
 }
 
 /** Cancels a job, and ignores any failure to reach the gateway. */
-export async function cancelJob(api: GatewayApi, jobId: string, patience: RetryOptions): Promise<void> {
-  await api.call('DELETE', `/jobs/${jobId}`, undefined, patience).catch(() => undefined);
+export async function cancelJob(api: GatewayApi, jobId: string, retryOptions: RetryOptions): Promise<void> {
+  await api.call('DELETE', `/jobs/${jobId}`, undefined, retryOptions).catch(() => undefined);
 }
 
 /** Ends a job as failed. A gateway without that route cancels it. */
-export async function failJob(api: GatewayApi, jobId: string, failure: Failure, patience: RetryOptions): Promise<void> {
+export async function failJob(
+  api: GatewayApi,
+  jobId: string,
+  failure: Failure,
+  retryOptions: RetryOptions,
+): Promise<void> {
   const body = { ...failure, code: oneLine(failure.code), message: oneLine(failure.message, MAX_MESSAGE_LENGTH) };
-  const answer = await api.call('POST', `/jobs/${jobId}/fail`, body, patience).catch(() => undefined);
-  if (answer !== undefined && answer.status >= 300) await cancelJob(api, jobId, patience);
+  const answer = await api.call('POST', `/jobs/${jobId}/fail`, body, retryOptions).catch(() => undefined);
+  if (answer !== undefined && answer.status >= 300) await cancelJob(api, jobId, retryOptions);
 }
 
 /** Shortens a text and replaces its control characters, so that the gateway accepts it. */

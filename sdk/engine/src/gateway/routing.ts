@@ -44,11 +44,11 @@ export async function findRoute(
   api: GatewayApi,
   order: JobOrder,
   mayMove: boolean,
-  patience: RetryOptions,
+  retryOptions: RetryOptions,
 ): Promise<Route> {
   const { orgId, jobType, requires, avoidRunners, maxOutputBytes } = order;
   const question = { orgId, jobType, requires, avoidRunners, limits: { maxOutputBytes } };
-  const { body } = await api.call('POST', '/routing', question, patience);
+  const { body } = await api.call('POST', '/routing', question, retryOptions);
   const canSteer = body[order.target] !== undefined;
   const unchecked = canSteer
     ? (body['uncheckedRequires'] as string[])
@@ -76,8 +76,12 @@ export async function runnersOf(api: GatewayApi, { orgId, jobType, target }: Job
 }
 
 /** Whether more runners are likely to connect soon: the gateway has just restarted, or a host has just left. */
-export async function expectsRunners(api: GatewayApi, { orgId }: JobOrder, patience: RetryOptions): Promise<boolean> {
-  const { at, machines } = (await api.call('GET', '/fleet?find=away', undefined, patience)).body;
+export async function expectsRunners(
+  api: GatewayApi,
+  { orgId }: JobOrder,
+  retryOptions: RetryOptions,
+): Promise<boolean> {
+  const { at, machines } = (await api.call('GET', '/fleet?find=away', undefined, retryOptions)).body;
   const { list = [] } = (machines ?? {}) as { list?: readonly Json[] };
   const hasJustLeft = ({ state, since, orgId: owner }: Json): boolean =>
     state === 'away' && (owner ?? orgId) === orgId && Date.parse(String(at)) - Date.parse(String(since)) < REBOOT_MS;

@@ -67,20 +67,20 @@ export class OpLog {
 
   /** Notes a call of the program, before it has a job. */
   called(op: string, path: string | undefined): void {
-    this.#tell({ type: 'called', op, name: hashOf([op, path]) });
+    this.#apply({ type: 'called', op, name: hashOf([op, path]) });
   }
 
   /** Starts or reads the log of a job. @returns false for an existing job that this run must not use */
   async claim(jobId: string, isNew: boolean): Promise<boolean> {
     const { mode, work } = this.#state;
     const earlier = mode === 'undecided' ? await this.resumable?.store.read(isNew, work.hasJournal) : undefined;
-    const answer = await this.#ask({ type: 'jobOrdered', jobId, isNew, earlier });
+    const answer = await this.#applyAndWrite({ type: 'jobOrdered', jobId, isNew, earlier });
     if (answer?.type === 'resume') this.resumable?.store.adopt();
     return answer?.type !== 'startOver';
   }
 
   opened(): void {
-    this.#tell({ type: 'sessionOpened' });
+    this.#apply({ type: 'sessionOpened' });
   }
 
   /**
@@ -93,22 +93,26 @@ export class OpLog {
 
   /** Notes that the journal held files of an earlier run, which this run must not see. */
   journalDropped(): void {
-    this.#tell({ type: 'journalDropped' });
+    this.#apply({ type: 'journalDropped' });
   }
 
   /** From now on a later run may continue in this session. */
   async markRestored(): Promise<void> {
-    await this.#ask({ type: 'sessionRestored' });
+    await this.#applyAndWrite({ type: 'sessionRestored' });
   }
 
   /** From now on no later run uses this session. */
   async markClosing(): Promise<void> {
-    await this.#ask({ type: 'closeBegun' });
+    await this.#applyAndWrite({ type: 'closeBegun' });
   }
 
   /** The id of the next op, which may then be sent, or the outcome that it had in an earlier job. @throws Diverged */
   async next(digest: string): Promise<string | Outcome> {
-    const answer = await this.#ask({ type: 'stepAsked', digest, hash: hashOf([this.#state.position.lastId, digest]) });
+    const answer = await this.#applyAndWrite({
+      type: 'stepAsked',
+      digest,
+      hash: hashOf([this.#state.position.lastId, digest]),
+    });
     if (answer?.type === 'send') return answer.opId ?? randomUUID();
     if (answer?.type === 'inherit') return structuredClone(answer.outcome);
     throw new Diverged();
@@ -119,17 +123,17 @@ export class OpLog {
     if (!this.isResumable) return;
     const bytes = Buffer.byteLength(JSON.stringify(outcome));
     // Store a copy, because the program may change the result that it receives.
-    this.#tell({ type: 'stepFinished', outcome: structuredClone(outcome), bytes });
+    this.#apply({ type: 'stepFinished', outcome: structuredClone(outcome), bytes });
   }
 
   /** Notes a lost job. `isEviction` means that the gateway took the job from this run, which was silent but alive. */
   lost(why: string, isEviction: boolean): void {
-    this.#tell({ type: 'jobLost', why, isEviction });
+    this.#apply({ type: 'jobLost', why, isEviction });
   }
 
   /** Notes that this run has ended a job of an earlier run, which it cannot use. */
   gaveUp(why: string): void {
-    this.#tell({ type: 'jobGivenUp', why });
+    this.#apply({ type: 'jobGivenUp', why });
   }
 
   /** Removes the stored log, so that a restarted program does not use the current job. */
@@ -137,13 +141,13 @@ export class OpLog {
     await this.resumable?.store.remove(store);
   }
 
-  async #ask(input: RestartInput): Promise<Answer | undefined> {
-    const { write, answer } = this.#tell(input);
+  async #applyAndWrite(input: RestartInput): Promise<Answer | undefined> {
+    const { write, answer } = this.#apply(input);
     if (write !== undefined) await this.#write(write);
     return answer;
   }
 
-  #tell(input: RestartInput): { readonly write?: LogWrite; readonly answer?: Answer } {
+  #apply(input: RestartInput): { readonly write?: LogWrite; readonly answer?: Answer } {
     const { state, warnings = [], ...rest } = decide(this.#state, input);
     this.#state = state;
     for (const text of warnings) this.resumable?.warn(text);

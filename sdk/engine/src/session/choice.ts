@@ -14,17 +14,17 @@ export async function findChoice(
   { api, mayMove, signal, startWithinMs = EXPECT_WITHIN_MS }: SessionContext,
   { choices, awaitsAbsent }: Decision,
   order: JobOrder,
-  patience: RetryOptions,
+  retryOptions: RetryOptions,
   onWaiting?: () => void,
 ): Promise<Choice | undefined> {
   if (choices.length === 0) return undefined;
   const until = awaitsAbsent === true ? Date.now() + Math.min(startWithinMs, EXPECT_WITHIN_MS) : 0;
   for (;;) {
     // Check this before routing, so that a runner that connects between the two requests is not missed.
-    let isExpected = Date.now() < until && (await expectsRunners(api, order, patience));
+    let isExpected = Date.now() < until && (await expectsRunners(api, order, retryOptions));
     for (const choice of choices) {
       if (choice.needs === 'nothing') return choice;
-      const route = await findRoute(api, avoiding(order, choice), mayMove, patience);
+      const route = await findRoute(api, avoiding(order, choice), mayMove, retryOptions);
       if (route.canSteer && isMet(choice, route)) return choice;
       isExpected &&= route.canSteer;
     }

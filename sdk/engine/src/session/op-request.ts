@@ -27,18 +27,18 @@ export async function requestOp(
   context: SessionContext,
   { jobId, sessionId }: OpenJob,
   { label, ...body }: OpRequest,
-  patience: RetryOptions,
+  retryOptions: RetryOptions,
   onBlocked?: OnBlocked,
 ): Promise<Json> {
   const { api, signal } = context;
   const progress = watch(context, jobId, body.opId, label, onBlocked);
   try {
     for (;;) {
-      const answer = await api.call('POST', `/sessions/${sessionId}/ops`, body, patience);
+      const answer = await api.call('POST', `/sessions/${sessionId}/ops`, body, retryOptions);
       if (answer.status === 200) return answer.body;
       // A 410 may also mean that the runner is briefly disconnected. Only the job's state shows whether it is lost.
       if (answer.status !== 410 && answer.status !== 409) throw new Refused(`${body.op}: ${messageOf(answer)}`);
-      const job = await readJob(api, jobId, patience);
+      const job = await readJob(api, jobId, retryOptions);
       if (isOver(job)) throw whyOver(job);
       if (answer.body['error'] === 'op_cancelled') throw new Cancelled(`the work was stopped: ${messageOf(answer)}`);
       await sleep(RETRY_MS, signal);

@@ -49,7 +49,7 @@ export class Placement {
   #ticket: ReturnType<Lookahead['join']> | undefined;
   #job: { readonly id: string; readonly release: () => void } | undefined;
   /** The purpose of a job that the gateway may have created, although its id has not been received. */
-  #asked: string | undefined;
+  #requested: string | undefined;
   #hasOrdered = false;
   #endsAt = 0;
   #waitsFor = '';
@@ -75,7 +75,7 @@ export class Placement {
   }
 
   /** The retry options for calls about the running job, which are retried for as long as the job may live. */
-  get patience(): RetryOptions {
+  get retryOptions(): RetryOptions {
     return { until: this.#endsAt, signal: this.#context.signal };
   }
 
@@ -87,7 +87,7 @@ export class Placement {
   async ahead(bytes: number, upload: () => Promise<void>): Promise<void> {
     if (!this.#hasOrdered && this.#ticket === undefined) {
       this.#ticket = this.#context.lookahead.join(this.#line, bytes, this.#context.signal);
-      if (!this.#ticket.isNext) this.tellWaiting('the runners are busy with earlier work of this program', true);
+      if (!this.#ticket.isNext) this.notifyWaiting('the runners are busy with earlier work of this program', true);
     }
     try {
       await this.#ticket?.turn;
@@ -103,31 +103,31 @@ export class Placement {
     const { api, mayMove, lookahead, onEvent, task } = this.#context;
     const wait: QueueWait = new QueueWait(
       this.#context,
-      ({ message, reason }) => this.tellWaiting(message, reason === 'busy'),
+      ({ message, reason }) => this.notifyWaiting(message, reason === 'busy'),
       async ({ reason }, unreachableMs) => {
         const decision = this.#decide({ type: 'queued', unreachableMs, isWorking: reason === 'busy' });
-        const choice = await findChoice(this.#context, decision, this.#order, wait.patience);
+        const choice = await findChoice(this.#context, decision, this.#order, wait.retryOptions);
         return choice && avoiding(this.#order, choice);
       },
     );
     try {
       const isFirst = !this.#hasOrdered;
-      if (isFirst && task !== undefined) await this.#follow(this.#decide({ type: 'attemptBegan' }), wait.patience);
-      const { target, unchecked, canSteer } = await findRoute(api, this.#order, mayMove, wait.patience);
+      if (isFirst && task !== undefined) await this.#follow(this.#decide({ type: 'attemptBegan' }), wait.retryOptions);
+      const { target, unchecked, canSteer } = await findRoute(api, this.#order, mayMove, wait.retryOptions);
       // A gateway that knows only the specification has nothing but its idle limit to end the job of a dead client.
       let next: OpenJob | JobOrder = { ...this.#order, target, ...(!canSteer && { idleTimeoutSec: undefined }) };
       while (!('jobId' in next)) {
-        await this.end(wait.patience);
+        await this.end(wait.retryOptions);
         this.#order = next;
-        const jobId = await this.#create(wait.patience);
-        if (isFirst) this.#tellUnchecked(unchecked);
+        const jobId = await this.#create(wait.retryOptions);
+        if (isFirst) this.#warnUnchecked(unchecked);
         next = await wait.start(jobId, next);
       }
       this.open = next;
     } catch (error) {
       if (!(error instanceof NoRunner)) throw error;
       lookahead.giveUp(this.#line, wait.limitMs, error);
-      await this.end(wait.patience, { class: 'input', code: error.code, message: error.message });
+      await this.end(wait.retryOptions, { class: 'input', code: error.code, message: error.message });
       throw error;
     } finally {
       this.leaveLine();
@@ -149,9 +149,9 @@ export class Placement {
     const isEviction = cause instanceof JobAbandoned && this.#order.abandonAfterSec === undefined;
     const isBlameless = cause instanceof JobHandedBack || isEviction;
     const decision = this.#decide({ type: 'runnerLost', isBlameless });
-    const choice = await this.#follow(decision, this.patience);
+    const choice = await this.#follow(decision, this.retryOptions);
     this.#history.record = decision.record;
-    await this.end(this.patience);
+    await this.end(this.retryOptions);
     this.#context.onEvent?.({ type: 'lost', why });
     this.#log.lost(why, isEviction);
     if (choice !== undefined) return;
@@ -160,8 +160,8 @@ export class Placement {
   }
 
   /** Ends a job of an earlier run that this run cannot use. That is no fault of its runner. */
-  async startOver(why: string, patience: RetryOptions = this.patience): Promise<void> {
-    await this.#cancel(patience);
+  async startOver(why: string, retryOptions: RetryOptions = this.retryOptions): Promise<void> {
+    await this.#cancel(retryOptions);
     this.#context.onEvent?.({ type: 'lost', why });
     this.#log.gaveUp(why);
   }
@@ -174,14 +174,14 @@ export class Placement {
   ): Promise<'moved' | Decision['otherwise']> {
     const { task, signal, onEvent } = this.#context;
     const decision = this.#decide(event);
-    const choice = await findChoice(this.#context, decision, order, this.patience, () =>
-      this.tellWaiting(`${failure.code} on this runner, and the others are not connected`, false),
+    const choice = await findChoice(this.#context, decision, order, this.retryOptions, () =>
+      this.notifyWaiting(`${failure.code} on this runner, and the others are not connected`, false),
     );
     if (choice === undefined) {
       if (task !== undefined && decision.otherwise === 'end') task.record = decision.record;
       return decision.otherwise;
     }
-    await this.end(this.patience, failure);
+    await this.end(this.retryOptions, failure);
     this.#take(decision, choice, order);
     onEvent?.({ type: 'lost', why: `${failure.op}: ${failure.code}: ${failure.message}` });
     if (choice.needs === 'nothing' && decision.delayMs !== undefined) await sleep(decision.delayMs, signal);
@@ -204,27 +204,29 @@ export class Placement {
     const choice = await findChoice(this.#context, decision, this.#order, { until: 0, signal: this.#context.signal });
     if (choice === undefined) return undefined;
     return async () => {
-      await this.#cancel(this.patience);
+      await this.#cancel(this.retryOptions);
       this.#take(decision, choice);
       this.#context.onEvent?.({ type: 'lost', why: `another host is free, and here the task was ${why}` });
     };
   }
 
   /** Cancels the job, or ends it as failed. Never throws. */
-  async end(patience: RetryOptions, failure?: Failure): Promise<void> {
+  async end(retryOptions: RetryOptions, failure?: Failure): Promise<void> {
     const { api } = this.#context;
-    const asked = this.#asked && (await createJob(api, this.#order, this.#asked, patience).catch(() => undefined))?.id;
+    const asked =
+      this.#requested && (await createJob(api, this.#order, this.#requested, retryOptions).catch(() => undefined))?.id;
     const jobId = this.#job?.id ?? asked;
-    if (jobId !== undefined) await (failure ? failJob(api, jobId, failure, patience) : cancelJob(api, jobId, patience));
+    if (jobId !== undefined)
+      await (failure ? failJob(api, jobId, failure, retryOptions) : cancelJob(api, jobId, retryOptions));
     // Keep the job after an abort, because the call may not have arrived. The cancel that follows the abort repeats it.
-    if (patience.signal?.aborted !== true) this.forget();
+    if (retryOptions.signal?.aborted !== true) this.forget();
   }
 
   /** Forgets a job that has ended, and stops renewing it. */
   forget(): void {
     this.#job?.release();
     this.#job = undefined;
-    this.#asked = undefined;
+    this.#requested = undefined;
     this.open = undefined;
   }
 
@@ -238,7 +240,7 @@ export class Placement {
   /**
    * Reports a new reason to wait. A program without a listener would seem to hang, so an unusual wait prints a warning.
    */
-  tellWaiting(why: string, isOrdinary: boolean): void {
+  notifyWaiting(why: string, isOrdinary: boolean): void {
     const { onEvent, warn } = this.#context;
     if (why === this.#waitsFor) return;
     this.#waitsFor = why;
@@ -246,29 +248,29 @@ export class Placement {
     if (onEvent === undefined && !isOrdinary) warn(`the work waits: ${why}`);
   }
 
-  #tellUnchecked(names: readonly string[]): void {
+  #warnUnchecked(names: readonly string[]): void {
     if (names.length === 0) return;
     const why = `this gateway does not check ${names.map((name) => `requires.${name}`).join(', ')}, so the work may run on a runner without it`;
     this.#context.onEvent?.({ type: 'warning', why });
     this.#context.warn(why);
   }
 
-  async #create(patience: RetryOptions): Promise<string> {
+  async #create(retryOptions: RetryOptions): Promise<string> {
     const { api, purpose, keepalive } = this.#context;
     const { abandonAfterSec = ABANDON_AFTER_SEC } = this.#order;
     for (;;) {
       this.#hasOrdered = true;
       this.#history.orders += 1;
-      this.#asked = this.#history.orders === 1 ? purpose : `${purpose}#${this.#history.orders}`;
-      const job = await createJob(api, this.#order, this.#asked, patience);
-      this.#asked = undefined;
+      this.#requested = this.#history.orders === 1 ? purpose : `${purpose}#${this.#history.orders}`;
+      const job = await createJob(api, this.#order, this.#requested, retryOptions);
+      this.#requested = undefined;
       if (job === undefined) continue;
       const { id, isNew } = job;
       this.#job = { id, release: keepalive.hold(id, abandonAfterSec) };
       if (await this.#log.claim(id, isNew)) return id;
       await this.startOver(
         'the earlier job of this execution has other options or no whole log, was closing, or has continued a run',
-        patience,
+        retryOptions,
       );
     }
   }
@@ -278,8 +280,8 @@ export class Placement {
     return nextPlace(this.#history.record, event, at);
   }
 
-  async #follow(decision: Decision, patience: RetryOptions): Promise<Choice | undefined> {
-    const choice = await findChoice(this.#context, decision, this.#order, patience);
+  async #follow(decision: Decision, retryOptions: RetryOptions): Promise<Choice | undefined> {
+    const choice = await findChoice(this.#context, decision, this.#order, retryOptions);
     if (choice !== undefined) this.#take(decision, choice);
     return choice;
   }
@@ -290,10 +292,10 @@ export class Placement {
   }
 
   /** Cancels the job and waits for its end, because only then may the same execution open another session. */
-  async #cancel(patience: RetryOptions): Promise<void> {
+  async #cancel(retryOptions: RetryOptions): Promise<void> {
     const jobId = this.#job?.id;
-    await this.end(patience);
-    if (jobId !== undefined) await readJob(this.#context.api, jobId, patience, CANCELLED_WITHIN_SEC);
+    await this.end(retryOptions);
+    if (jobId !== undefined) await readJob(this.#context.api, jobId, retryOptions, CANCELLED_WITHIN_SEC);
   }
 
   /** Lets the next work of the batch upload. */

@@ -35,7 +35,7 @@ export class QueueWait {
     this.limitMs = context.startWithinMs ?? context.stalledAfterMs;
   }
 
-  get patience(): RetryOptions {
+  get retryOptions(): RetryOptions {
     return { until: this.#since + this.limitMs, signal: this.context.signal };
   }
 
@@ -50,7 +50,7 @@ export class QueueWait {
     let runningSince: number | undefined;
     let waitSec = 0;
     for (let polls = 0; ; polls += 1) {
-      const job = await readJob(api, jobId, this.patience, waitSec, 'started');
+      const job = await readJob(api, jobId, this.retryOptions, waitSec, 'started');
       const { state, sessionId, runnerId, runnerName } = job;
       if (isOver(job)) throw whyOver(job);
       if (state === 'Running' && typeof sessionId === 'string') {
@@ -66,7 +66,7 @@ export class QueueWait {
         if (Date.now() > runningSince + SESSION_WITHIN_MS) {
           throw new Refused(`the execution ${order.executionId} has another open session: close it first`);
         }
-      } else if (Date.now() >= Math.min(routeAt, this.patience.until)) {
+      } else if (Date.now() >= Math.min(routeAt, this.retryOptions.until)) {
         const route = await this.#review(order);
         if (route.reason !== 'avoided') reachableAt = Date.now();
         if (state === 'Queued' && route.target !== order.target) return { ...order, target: route.target };
@@ -76,7 +76,7 @@ export class QueueWait {
       }
       // A gateway that knows only the specification would hold the request until the job has ended.
       const canWait = 'waiting' in job && state !== 'Running';
-      waitSec = canWait ? Math.max(1, Math.ceil((Math.min(routeAt, this.patience.until) - Date.now()) / 1_000)) : 0;
+      waitSec = canWait ? Math.max(1, Math.ceil((Math.min(routeAt, this.retryOptions.until) - Date.now()) / 1_000)) : 0;
       if (!canWait) await sleep(Math.min(FIRST_POLL_MS * 2 ** polls, LAST_POLL_MS), signal);
     }
   }
@@ -89,11 +89,11 @@ export class QueueWait {
 
   async #review(order: JobOrder): Promise<Route> {
     const { api, mayMove, startWithinMs } = this.context;
-    const route = await findRoute(api, order, mayMove, this.patience);
+    const route = await findRoute(api, order, mayMove, this.retryOptions);
     // Jobs have a time limit, so the queue of a busy runner moves, even if one job takes hours.
     const isMoving = route.reason === 'busy' && (route.canSteer || route.freeSlots === 0);
     if (isMoving && startWithinMs === undefined) this.#since = Date.now();
-    else if (Date.now() >= this.patience.until) {
+    else if (Date.now() >= this.retryOptions.until) {
       throw new NoRunner(`no runner took the work within ${Math.round(this.limitMs / 1_000)} s: ${route.message}`);
     }
     this.onWaiting(route);

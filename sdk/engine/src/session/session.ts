@@ -262,18 +262,18 @@ export abstract class Session {
 
   /** A task that cannot start on its runner gives up the request as soon as another runner is free. @throws Relocated */
   async #request(open: OpenJob, request: OpRequest): Promise<Json> {
-    const { patience } = this.placement;
-    if (request.op !== this.#context.task?.op) return await requestOp(this.#context, open, request, patience);
+    const { retryOptions } = this.placement;
+    if (request.op !== this.#context.task?.op) return await requestOp(this.#context, open, request, retryOptions);
     const leaving = new AbortController();
-    const signal = AbortSignal.any([leaving.signal, ...(patience.signal ? [patience.signal] : [])]);
+    const signal = AbortSignal.any([leaving.signal, ...(retryOptions.signal ? [retryOptions.signal] : [])]);
     let move: (() => Promise<void>) | undefined;
     try {
-      return await requestOp(this.#context, open, request, { ...patience, signal }, async (why) => {
+      return await requestOp(this.#context, open, request, { ...retryOptions, signal }, async (why) => {
         move ??= await this.placement.findIdle(why);
         if (move !== undefined) leaving.abort();
       });
     } catch (error) {
-      if (move === undefined || patience.signal?.aborted === true) throw error;
+      if (move === undefined || retryOptions.signal?.aborted === true) throw error;
       await move();
       throw new Relocated();
     }

@@ -58,14 +58,14 @@ export abstract class TransferSession extends Session {
   protected readonly places: Places;
   protected readonly maxSec: number;
   readonly #maxOutputBytes: number;
-  readonly #roomWithinMs: number;
+  readonly #spaceWithinMs: number;
   readonly #signal: AbortSignal | undefined;
   #published = 0;
 
   constructor(context: SessionContext, log: OpLog, places: Places) {
     super(context, log);
     this.places = places;
-    this.#roomWithinMs = context.startWithinMs ?? context.stalledAfterMs;
+    this.#spaceWithinMs = context.startWithinMs ?? context.stalledAfterMs;
     this.#signal = context.signal;
     this.maxSec = context.order.timeoutSec;
     this.#maxOutputBytes = context.order.maxOutputBytes;
@@ -254,9 +254,9 @@ export abstract class TransferSession extends Session {
   }
 
   #waitsForRoom(): (why: string) => boolean {
-    const until = Date.now() + this.#roomWithinMs;
+    const until = Date.now() + this.#spaceWithinMs;
     return (why) => {
-      this.placement.tellWaiting(why, false);
+      this.placement.notifyWaiting(why, false);
       return Date.now() < until;
     };
   }

@@ -16,7 +16,7 @@ it('a retry knows where its job has failed, also after a restart of the sender',
     let avoided: unknown;
     const media = async (_work, { [TASK_JOB]: task }) => {
       avoided = task.record.failedOn;
-      task.record = { ...task.record, setbacks: [{ kind: 'input', runnerId }] };
+      task.record = { ...task.record, failures: [{ kind: 'input', runnerId }] };
       throw new OpFailed('task.t', 'exit_1', 'no module');
     };
     const job = { jobId, task: 't', terms: { sessionsDir: `${stateDir}/s` } };
