@@ -12,7 +12,6 @@ const COUNTERS: readonly (readonly [place: RegExp, first: string, second: string
 ];
 
 /**
- *
  * Whether a name is that of one of several numbered parts.
  * @param stem the start of the name that the user chose, whose digits are no counter
  * @param neighbours the names in its folder

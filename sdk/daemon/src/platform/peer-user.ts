@@ -27,7 +27,6 @@ const DEFAULT_OVERFLOW_UID = 65_534;
 const MAX_ANSWER_CHARS = 16;
 
 /**
- *
  * Looks up the user of a socket's peer.
  * @param socket must be paused, and stays paused. `'pipe'` makes a socket whose peer is this process, for a self-test.
  * @param perl only from the system's folders, because whoever supplies it decides who is the owner

@@ -15,7 +15,6 @@ export class TaskJob {
   takeTurn: () => Promise<void> = async () => undefined;
 
   /**
-   *
    * @param blockedEnding the suffix of the detail in a runner's progress while the task cannot start there
    * @param failedOn the runners on which the job failed before this process knew it
    */
