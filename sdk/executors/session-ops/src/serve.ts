@@ -308,7 +308,7 @@ async function logged(
     log[level]({ event: 'op.settled', ...fields, ms: Math.round(performance.now() - startedAt) });
   };
   try {
-    const result = await (services.sourceCache?.(context.terms)?.givingWayTo(work) ?? work());
+    const result = await (services.sourceCache?.(context.terms)?.evictDuring(work) ?? work());
     settled({ result });
     return result;
   } catch (error) {

@@ -55,7 +55,7 @@ export class Sender {
     const onEvent: WorkOptions['onEvent'] = (event) => {
       if (event.type === 'opened') runnerId = event.runnerId;
       else if (event.type === 'lost') runnerId = undefined;
-      output.tell(event);
+      output.reportEvent(event);
     };
     const { priority, signal } = job;
     const own = { priority, stalledAfterSec: WAIT_FOR_HOST_SEC, onEvent, signal, [TASK_JOB]: task };

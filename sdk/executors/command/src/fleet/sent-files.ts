@@ -73,6 +73,6 @@ async function singleFile(
       return warnings;
     },
     stage: (session) => session.stage(input, file),
-    release: () => task.shelf.discard(input),
+    release: () => task.packCache.discard(input),
   };
 }

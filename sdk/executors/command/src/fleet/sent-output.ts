@@ -34,7 +34,7 @@ export class SentOutput {
       this.#files = new OutputWriter(outputDirOf(stateDir), job, { maxOutputBytes, hostReserveBytes });
   }
 
-  tell(event: SessionEvent): void {
+  reportEvent(event: SessionEvent): void {
     if (event.type === 'opened') {
       this.sessions += 1;
       this.host = event.runnerName ?? event.runnerId ?? this.host;
@@ -53,7 +53,7 @@ export class SentOutput {
     } else if (event.type === 'warning') this.job.log.warn(event.why);
   }
 
-  tellOutage(outage: GatewayOutage | undefined): void {
+  reportOutage(outage: GatewayOutage | undefined): void {
     const report = outage && outageReport(outage);
     if (report?.detail === this.#outage) return;
     this.#outage = report?.detail;

@@ -48,7 +48,7 @@ interface Run {
 /** @throws TaskError */
 export async function runSent(task: SentTask, args: JsonObject, job: TaskContext): Promise<RawJson> {
   const output = new SentOutput(task.name, job);
-  const unwatch = (await task.contact(job)).watch((outage) => output.tellOutage(outage));
+  const unwatch = (await task.contact(job)).watch((outage) => output.reportOutage(outage));
   const sent = sendAndDeliver(task, args, job, output).finally(unwatch);
   const { resultJson, error, isCommand } = await sent.catch((cause: unknown) => {
     job.signal.throwIfAborted();

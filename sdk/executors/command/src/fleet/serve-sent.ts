@@ -20,7 +20,7 @@ import {
 import { hostStartedAt, submittedAt } from '../files/job-origin.js';
 import { REPLACE_OPTION } from '../task/options.js';
 import { eventsTo } from '../task/task-process.js';
-import { PackShelf } from './inputs/pack-shelf.js';
+import { PackCache } from './inputs/pack-cache.js';
 import { SavedCheck } from './inputs/saved-check.js';
 import { Sender } from './send.js';
 import { SentContact } from './sent-contact.js';
@@ -129,7 +129,7 @@ function serve(options: Options, log: Logger): Promise<void> {
     inputs: options.inputs ?? [],
     needsFile: options.inputs === undefined,
     inputLimits: { maxFiles: options['max-input-files'], maxBytes: options['max-input-bytes'] },
-    shelf: new PackShelf(() => task.engine().files),
+    packCache: new PackCache(() => task.engine().files),
     savedCheck: new SavedCheck(options.socket, defaults['out']),
     socket: options.socket,
     maxOutputBytes: options['max-output-bytes'],
@@ -164,7 +164,7 @@ function serve(options: Options, log: Logger): Promise<void> {
     onEvent: eventsTo(log),
     tasks: { [name]: definition },
   });
-  return untilStopped(executor, log, { task: name, concurrency }).finally(() => task.shelf.close());
+  return untilStopped(executor, log, { task: name, concurrency }).finally(() => task.packCache.close());
 }
 
 /** Declares the path arguments with their defaults, so that `submit` can detect its own log among the inputs. */

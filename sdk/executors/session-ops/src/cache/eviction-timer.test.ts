@@ -23,6 +23,6 @@ test.each([
   const giveWay = vi.spyOn(folder, 'giveWay');
   vi.spyOn(folder, 'slackBytes').mockReturnValue(slackBytes);
   vi.useFakeTimers();
-  await new SourceCache(folder, { ...options, reserveBytes }).givingWayTo(() => vi.advanceTimersByTimeAsync(100));
+  await new SourceCache(folder, { ...options, reserveBytes }).evictDuring(() => vi.advanceTimersByTimeAsync(100));
   expect(giveWay).toHaveBeenCalledTimes(checks);
 });

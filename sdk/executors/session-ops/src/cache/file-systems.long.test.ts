@@ -75,7 +75,7 @@ describe.each([
   async function expectStaged(mib, headers = { 'content-length': mib * MIB }) {
     const body = Buffer.alloc(mib * MIB, randomBytes(1_009));
     kit.scripted.push((_request, response) => response.writeHead(200, { etag: 'W/"1"', ...headers }).end(body));
-    expect(await kit.cache.givingWayTo(() => kit.stage('/large'))).toMatchObject({ sha256: digestOf(body) });
+    expect(await kit.cache.evictDuring(() => kit.stage('/large'))).toMatchObject({ sha256: digestOf(body) });
   }
 
   /** Runs a shell script as the program of an op. */
@@ -88,7 +88,7 @@ describe.each([
     const { signal } = new AbortController();
     const op = { ...bounds, sessionDir, services, signal, hostReserveBytes: reserveMib * MIB, cache: kit.cache };
     const request = { name: 'sh', program: '/bin/sh', argv: ['-c', script], environment: { PATH: '/usr/bin:/bin' } };
-    const ended = kit.cache.givingWayTo(() => runProgram(op as unknown as OpRun, request));
+    const ended = kit.cache.evictDuring(() => runProgram(op as unknown as OpRun, request));
     expect(await ended).toMatchObject({ exitCode: 0 });
   }
 
@@ -121,7 +121,7 @@ describe.each([
 
   test('a program writes more than was free, and the host never sees the disk full', async () => {
     await fill(4, 45);
-    await kit.cache.givingWayTo(async () => {
+    await kit.cache.evictDuring(async () => {
       const file = await open(join(kit.stateDir, 'output'), 'w');
       scope.defer('output', () => file.close());
       for (let mib = 0; mib < 90; mib += 1) {

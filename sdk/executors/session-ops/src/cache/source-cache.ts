@@ -43,7 +43,7 @@ const FOLLOW_MS = 25;
  * still get ENOSPC, and so can one that writes while every entry is pinned and the checks are rare.
  */
 const FASTEST_BYTES_PER_MS = 4e6;
-const POLL_MS = { least: 10, most: 500 };
+const POLL_MS = { minimum: 10, maximum: 500 };
 const MAX_DOUBTED = 1_000;
 
 export class SourceCache {
@@ -80,15 +80,15 @@ export class SourceCache {
    * Evicts entries as free space falls, while `work` runs. The broker does so too, but less often and for its own
    * reserve.
    */
-  async givingWayTo<T>(work: () => Promise<T>): Promise<T> {
+  async evictDuring<T>(work: () => Promise<T>): Promise<T> {
     let timer: NodeJS.Timeout | undefined;
     const poll = (): void => {
       const laggingBytes = this.folder.giveWay(this.options.reserveBytes);
       const slackBytes = this.folder.slackBytes(this.options.reserveBytes);
       // Free space may have risen or fallen since the eviction, so both reads must show the shortage.
       const isExhausted = this.folder.isExhausted && laggingBytes === 0 && slackBytes < 0;
-      const ms = isExhausted ? POLL_MS.most : slackBytes / FASTEST_BYTES_PER_MS;
-      timer = setTimeout(poll, Math.min(POLL_MS.most, Math.max(POLL_MS.least, ms)));
+      const ms = isExhausted ? POLL_MS.maximum : slackBytes / FASTEST_BYTES_PER_MS;
+      timer = setTimeout(poll, Math.min(POLL_MS.maximum, Math.max(POLL_MS.minimum, ms)));
     };
     poll();
     try {
@@ -99,7 +99,7 @@ export class SourceCache {
   }
 
   /** Empties the cache if `error` is a full disk that `statfs` did not show, such as a user's quota. @returns whether that freed space */
-  giveWayAfter(error: unknown): boolean {
+  evictAfter(error: unknown): boolean {
     const { syscall } = error as NodeJS.ErrnoException;
     if (syscall === undefined || fullDiskCode(error) === undefined) return false;
     try {

@@ -41,7 +41,7 @@ interface HeldProgram {
   excusedMs: number;
   endChecks?: () => void;
   poll?: NodeJS.Timeout;
-  tell?: NodeJS.Timeout;
+  reportTimer?: NodeJS.Timeout;
   recheck?: NodeJS.Timeout;
 }
 
@@ -115,7 +115,7 @@ export class WorkHold {
         isReported = true;
         const report = { ...reportOf(this.#gate, running), held: true };
         run.progress(report);
-        program.tell = setInterval(() => run.progress(report), REPORT_EVERY_MS);
+        program.reportTimer = setInterval(() => run.progress(report), REPORT_EVERY_MS);
       });
       if (!isReported) run.progress({ stage: PAUSING, held: true });
     } else if (wasHeld) {
@@ -147,7 +147,7 @@ function endHold(program: HeldProgram): boolean {
   clearInterval(program.poll);
   if (program.heldSince === null) return false;
   program.endChecks?.();
-  clearInterval(program.tell);
+  clearInterval(program.reportTimer);
   program.excusedMs = excusedMs(program);
   program.heldSince = null;
   return true;

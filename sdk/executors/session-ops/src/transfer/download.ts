@@ -178,7 +178,7 @@ class Download {
     const { target, cache } = this.request;
     const entry = this.#entry;
     const withEviction = <T>(write: () => Promise<T>): Promise<T> =>
-      write().catch((error: unknown) => (cache?.giveWayAfter(error) ? write() : Promise.reject(error)));
+      write().catch((error: unknown) => (cache?.evictAfter(error) ? write() : Promise.reject(error)));
     const pin = entry && (await this.#newPin(declared ?? 0));
     const place = pin && entry?.adopt(pin.path) ? pin : target;
     const file = await withEviction(() => place.create());

@@ -11,7 +11,7 @@ import { Delivery } from '../../files/delivery.js';
 import { findFiles } from '../sent-files.js';
 import { copyInputs } from './input-copy.js';
 import { LIST_NAME, packName } from './input-list.js';
-import { PackShelf } from './pack-shelf.js';
+import { PackCache } from './pack-cache.js';
 import { SavedCheck } from './saved-check.js';
 import { SentInputs } from './sent-inputs.js';
 
@@ -45,11 +45,11 @@ function laptop(tree: Record<string, string>, inputs = ['assets'], limits = {}) 
     else if (!name.endsWith('/')) fs.writeFileSync(at(name), content);
   }
   const store = { removed: [] };
-  const shelf = new PackShelf(() => store);
+  const packCache = new PackCache(() => store);
   const task = {
     inputs,
     inputLimits: { ...DEFAULT_INPUT_LIMITS, ...limits },
-    shelf,
+    packCache,
     savedCheck: new SavedCheck(undefined),
   };
   const terms = { sessionsDir: join(top, 'state/sessions') };
@@ -103,7 +103,17 @@ function laptop(tree: Record<string, string>, inputs = ['assets'], limits = {}) 
       .filter((name) => !name.endsWith('/'))
       .sort();
   }
-  return { at, find, carry, run, submit, shelf, store, uploadedBytes, send: async (args) => carry(await find(args)) };
+  return {
+    at,
+    find,
+    carry,
+    run,
+    submit,
+    packCache,
+    store,
+    uploadedBytes,
+    send: async (args) => carry(await find(args)),
+  };
 }
 
 function treeOf(root: string): Record<string, string> {
@@ -282,7 +292,7 @@ test.each([
 });
 
 test('a pack leaves the store when it has been unused for a while, or when the process ends', async () => {
-  const { find, shelf, store } = laptop({ a: 'a', b: 'b' });
+  const { find, packCache, store } = laptop({ a: 'a', b: 'b' });
   const [first, second, other] = await Promise.all(['a', 'a', 'b'].map((file) => find({ file })));
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
@@ -293,7 +303,7 @@ test('a pack leaves the store when it has been unused for a while, or when the p
   };
   expect([await removedAfter(first, 600_000), await removedAfter(second, 600_000)]).toEqual([0, 1]);
   expect(await removedAfter(other, 1_000)).toBe(1);
-  await shelf.close();
+  await packCache.close();
   expect(store.removed.length).toBe(2);
 });
 

@@ -14,8 +14,8 @@ import { isFromWatch } from '../../files/job-origin.js';
 import { inputPathsOf, pathOf } from '../../files/path-arguments.js';
 import { startOf } from './input-copy.js';
 import { type InputList, LIST_NAME, MAX_LIST_BYTES, MAX_MTIME_MS, packName } from './input-list.js';
+import type { Pack, PackCache } from './pack-cache.js';
 import { versionOf } from './pack-content.js';
-import type { Pack, PackShelf } from './pack-shelf.js';
 import type { CheckedJob, SavedCheck } from './saved-check.js';
 import { checkWatched } from './watched-inputs.js';
 
@@ -23,7 +23,7 @@ export interface InputTask {
   /** The arguments whose files and folders are sent. */
   readonly inputs: readonly string[];
   readonly inputLimits: InputLimits;
-  readonly shelf: PackShelf;
+  readonly packCache: PackCache;
   readonly savedCheck: SavedCheck;
   /** The path of the broker's socket. */
   readonly socket: string | undefined;
@@ -39,11 +39,11 @@ export class SentInputs {
 
   private constructor(
     found: FoundInputs,
-    private readonly shelf: PackShelf,
+    private readonly packCache: PackCache,
     readonly warnings: readonly string[],
   ) {
     this.name = [found.args['file'] ?? []].flat()[0]?.split('/').at(-1);
-    this.#packs = shelf.take(found.files);
+    this.#packs = packCache.take(found.files);
     this.#list = Buffer.from(JSON.stringify(listOf(found, this.#packs)));
     this.guard = guardOf(found);
     this.failureNote = startNoteOf(found);
@@ -76,7 +76,7 @@ export class SentInputs {
       throw new TaskError('invalid_args', `${file.path} is not a regular file; to send a folder, add "file" to inputs`);
     await checkWatched(found.named, out, () => isFromWatch(task.socket, job));
     const saved = await task.savedCheck.warningsFor(job, { ...found, out, at });
-    const inputs = new SentInputs(found, task.shelf, [...saved, ...(earlierOutputs?.warnings ?? [])]);
+    const inputs = new SentInputs(found, task.packCache, [...saved, ...(earlierOutputs?.warnings ?? [])]);
     if (inputs.#list.length <= MAX_LIST_BYTES) return inputs;
     inputs.release();
     throw new TaskError(
@@ -101,7 +101,7 @@ export class SentInputs {
   }
 
   release(): void {
-    this.shelf.release(this.#packs);
+    this.packCache.release(this.#packs);
   }
 }
 

@@ -21,7 +21,7 @@ export interface Pack extends KnownPack {
   readonly offsets: readonly number[];
 }
 
-export class PackShelf {
+export class PackCache {
   readonly #users = new Map<Pack, number>();
   /** The unused packs with their removal timers, oldest first. */
   readonly #idle = new Map<Pack, NodeJS.Timeout>();
