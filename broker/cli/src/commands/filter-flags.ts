@@ -15,7 +15,8 @@ const SYNONYMS: ReadonlyMap<string, JobState> = new Map([
 const MAX_TASK_BYTES = 255;
 
 /**
- * Adds the filter flags. `all` is the help text of `--all`. Of flags such as `--failed`, the help shows only `states`.
+ * Adds the filter flags. `all` is the help text of `--all`. Each state has a flag, such as `--failed`, but the help
+ * shows only the flags of `states`.
  */
 export function withFilterFlags(command: Command, all: string, states = STATES): Command {
   command

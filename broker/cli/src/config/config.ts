@@ -1,7 +1,7 @@
 /**
  * Reads the TOML file of `reelhost up`. The result is the configuration with absolute paths, or an error that lists
- * every wrong key and its expected value. Relative paths are relative to the file. The file names the files that hold
- * secrets, but never contains a secret.
+ * every wrong key and its expected value. Relative paths are relative to the file. Credentials are given as the paths
+ * of the files that hold them.
  */
 
 import { statSync } from 'node:fs';

@@ -23,7 +23,7 @@ export interface PartPlan {
   readonly maxMemoryGib?: number;
   /** Whether `up` exits when it gives up on this component. */
   readonly vital: boolean;
-  /** Whether the program is part of reelhost, and so supports `--check`. */
+  /** Whether the program is a reelhost daemon, which supports `--check`. False for a watch and an owner's executor. */
   readonly isOurs: boolean;
   /** Set for a command task. One process serves all such components, each with its own arguments and environment. */
   readonly isShared?: boolean;
@@ -47,7 +47,7 @@ export interface PartPlan {
   readonly executor?: string;
   /** The rules that the broker enforces for this executor. A change needs no restart. */
   readonly rules?: ExecutorPolicy;
-  /** The second path of the executor's socket, which a logout removes. Set for an executor that is not ours. */
+  /** The second path of the executor's socket, which a logout removes. Only an owner's executor can have one. */
   readonly loginSocket?: string;
   /** The variables that `pass_env` and `allow_env` name. */
   readonly variables?: readonly PartVariable[];

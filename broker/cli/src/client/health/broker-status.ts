@@ -44,7 +44,7 @@ export interface ExecutorStatus {
   readonly maxConcurrency: number;
   /** Time since its last message, in milliseconds; null when the broker does not measure it. */
   readonly silentMs: number | null;
-  /** The executor's standby phase: `stopping`, `stopped` or `starting`. Absent unless it is on standby. */
+  /** Set while the executor is stopped for lack of work: `stopping`, `stopped` or `starting`. A job starts it again. */
   readonly standby?: string;
   /** The attributes that the executor declared for each task key, such as versions and digests. */
   readonly tasks: RuntimeView['tasks'];

@@ -133,7 +133,8 @@ async function warnOfEarlyEnd({ started, host, options, note }: Attempt): Promis
   // Another command's host may have been faster.
   if (started === undefined || readUpStatus(host.stateDir)?.pid !== started.pid) return;
   const warning = await started.warning;
-  // Without `--wait`, bypass `note`, which a quiet `run` discards. Nothing else would show that its job may never run.
+  // If the command does not wait for its job, nothing else would show that the job may never run. So bypass `note`,
+  // which a quiet `run` discards.
   if (warning !== undefined) (options.wait === true ? note : printNotice)(`warning: ${warning}`);
 }
 
@@ -242,8 +243,8 @@ async function reachExecutor(attempt: Attempt, { client, lost }: Connection): Pr
 }
 
 /**
- * Whether the command must wait for the ffmpeg executor. During a pause the executor takes no local job, so this
- * instead notifies the user that new jobs wait.
+ * Whether the command must wait for the ffmpeg executor. If a pause would hold back the command's jobs, this notifies
+ * the user and returns false.
  */
 function needsExecutorNow({ options, host, note }: Attempt): boolean {
   const gate = readGate(host.stateDir);

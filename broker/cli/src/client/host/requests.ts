@@ -57,7 +57,7 @@ export async function askUp(
   request: UpRequest,
   withinMs = REPLY_WITHIN_MS,
 ): Promise<UpChanges> {
-  // A release without `stopping` takes no requests, and SIGUSR2 would kill it.
+  // An `up` whose status file lacks `stopping` is too old to take requests, and SIGUSR2 would kill it.
   if (up.stopping === undefined) {
     throw olderHostError('this command');
   }

@@ -82,8 +82,8 @@ export function continuationLines({ continuesAt }: Partial<PauseLimits>): string
 }
 
 /**
- * Groups the ids of the gateway's jobs by what `--now` does to them. A job whose `close` op is running is left out,
- * because it has delivered its results.
+ * Groups the ids of the gateway's jobs by what `--now` does to them. A job that is already ending is left out, and
+ * so is one whose `close` op is running, because it has delivered its results.
  */
 export function endedNow(remote: readonly BridgeJob[]): {
   /** With `--now`: the ids of jobs that their gateway gets back. */

@@ -42,7 +42,8 @@ export interface JobFilter {
   readonly find?: string | undefined;
   readonly states?: readonly JobState[] | undefined;
   /**
-   * The earliest time, in Unix milliseconds. It applies to a job's end for a final state, otherwise to its submission.
+   * The earliest time, in Unix milliseconds. It applies to a job's submission, but to the end of a finished job if
+   * `states` is set.
    */
   readonly since?: number | undefined;
 }

@@ -62,7 +62,7 @@ export function nameIfSupported({ terms }: BrokerClient, name: string | undefine
   return isOlderThan(terms.brokerVersion, '0.5') ? undefined : name;
 }
 
-/** Replaces unprintable characters and shortens the name, so that a mere label never makes the broker reject a job. */
+/** Replaces unprintable characters and shortens the name, so that its text cannot make the broker reject the job. */
 export function jobName(name: string | undefined): string | undefined {
   if (!name) return undefined;
   const printable = name.replace(/[\p{Cc}\p{Cs}]/gu, '?');

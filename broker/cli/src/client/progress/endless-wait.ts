@@ -16,8 +16,8 @@ export class EndlessWait {
   #timer: NodeJS.Timeout | undefined;
 
   /**
-   * `awaited` returns the id of the first unfinished job. Checking only that job suffices, because each job gets its
-   * turn.
+   * `awaited` returns the id of the first unfinished job. Checking only that job suffices, because any job that
+   * never ends eventually becomes the first.
    */
   constructor(client: BrokerClient, awaited: () => string) {
     this.found = new Promise((resolve) => {

@@ -2,7 +2,7 @@
  * Writes and reads the log that `up` keeps in the state directory, which holds its own lines and those of its
  * components as JSON. The log consists of numbered files (pieces) of 1 MiB, of which the last eight are kept. A piece
  * that has a successor is never written again, so a following reader can finish its piece and take the next one without
- * missing a line.
+ * missing a line, unless that piece has already been removed.
  *
  * Lines are not buffered, because the last lines matter most after a crash.
  */

@@ -46,7 +46,7 @@ export interface UpPartStatus {
   readonly startsAt: number | null;
   /** Why `up` has given up on it. */
   readonly reason: string | null;
-  /** The last error that the component printed when it failed. */
+  /** Why the component last failed, usually in words from its own log or standard error. */
   readonly lastError: string | null;
   /**
    * The component is an executor that has not connected since its last crash. Missing up to 0.7.0, and if `up` runs no
