@@ -1,6 +1,7 @@
 /**
  * Defines the closed set of the engine client's errors. Each error has a `code`, and its message says what to do. Only
- * these errors leave this package, besides those of your own files.
+ * these errors leave this package, besides a `TypeError` for a wrong argument and the errors of your own files, store
+ * and functions.
  */
 import { failureReason, type MediaError, type MediaErrorCode } from '@reelhost/media';
 

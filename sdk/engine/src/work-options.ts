@@ -35,7 +35,7 @@ export interface WorkOptions {
   /** Without `startWithinSec`: how long to wait while no matching runner takes work. Default one hour. */
   readonly stalledAfterSec?: number;
   /**
-   * The gateway ends the job this long after its last request from this process. Default 45. With an `executionId`, the
+   * The gateway ends the job this long after this process last renewed it. Default 45. With an `executionId`, the
    * default applies only if other work waits.
    */
   readonly abandonAfterSec?: number;

@@ -10,7 +10,10 @@ import { writeWhole } from '../fs/whole-file.js';
 import type { GatewayOutage } from './gateway-outage.js';
 
 const RECORD_EVERY_MS = 10_000;
-/** Failures count as an outage only after this long, because a proxy may cut a single request. */
+/**
+ * Once the gateway has answered this process, failures count as an outage only after this long, because a proxy may cut
+ * a single request.
+ */
 const OUTAGE_AFTER_MS = 1_000;
 
 /** Returns when the gateway last answered, in Unix milliseconds, or undefined without a readable record. */

@@ -183,8 +183,8 @@ export interface GuestRules {
   /** When the host may work, such as `Mon-Fri 18:00-08:00`. An empty list means always. */
   readonly hours: readonly string[];
   /**
-   * The host works only when nobody has used the computer for this many minutes. With 0 it also works while it is in
-   * use.
+   * The host works only when nobody has used the computer for this many minutes. With 0 it also works while somebody
+   * uses the computer.
    */
   readonly away_min: number;
   readonly on_battery: 'work' | 'pause';

@@ -74,7 +74,10 @@ export async function sweepChunks(stateDir: string): Promise<void> {
       await removeChunks(stateDir, jobId);
 }
 
-/** Lists the jobs that have begun `order`, or without it any command, in chunks or on a fleet. Some may have ended. */
+/**
+ * Lists the jobs that have begun an encode in chunks or on a fleet. Some may have ended. With `order`, it lists only
+ * those with the same command.
+ */
 export function jobsWithChunks(stateDir: string, order?: Command): string[] {
   const jobs = notedJobs(stateDir);
   return order === undefined ? jobs : jobs.filter((jobId) => readNote(stateDir, jobId)?.command === commandKey(order));

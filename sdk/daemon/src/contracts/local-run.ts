@@ -56,7 +56,7 @@ export interface LocalRunOrder {
   readonly clears?: string | undefined;
 }
 
-/** What ties a part to its chunked encode. */
+/** What ties a part, which these names call a step, to its chunked encode. */
 export interface StepOrder {
   readonly of: string;
   readonly input: string;

@@ -31,7 +31,7 @@ export interface OfferedArgs {
 
 /** The limits for all inputs of one job together. */
 export interface InputLimits {
-  /** The most files and folders. */
+  /** The maximum number of files and folders. */
   readonly maxFiles: number;
   readonly maxBytes: number;
 }

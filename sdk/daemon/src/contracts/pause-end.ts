@@ -16,8 +16,8 @@ export interface PauseEnd {
   /** RFC 3339. */
   readonly until: string;
   /**
-   * The host's uptime at the end of the pause. After a reboot it takes at least the pause's length to reach. Since
-   * 0.5.0.
+   * The host's uptime at the end of the pause. After a reboot, the host needs at least the pause's length to reach this
+   * uptime. Since 0.5.0.
    */
   readonly untilUptimeSec?: number;
 }

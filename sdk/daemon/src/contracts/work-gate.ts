@@ -200,8 +200,8 @@ function watchFolder(folder: string, onEvent: (name: string | null) => void): FS
 }
 
 /**
- * Returns when to check the gate again, because it opens without a write when a pause expires, or when the process of
- * the `[guest]` rules dies.
+ * Returns the delay until the next check, or null if only a write can change the gate. A gate opens without a write
+ * when a pause expires, or when the process of the `[guest]` rules dies.
  */
 function recheckMs({ isOpen, code, until, heldBy }: WorkGate): number | null {
   if (isOpen || (code === 'owner' && until === null && heldBy === undefined)) return null;

@@ -79,7 +79,7 @@ export function keptResultsText(backups: readonly string[]): string {
 
 /**
  * Lists a folder's names and latest backups. A folder that cannot be listed counts as empty, so its backups get the
- * first free number.
+ * first free number. A disk error is thrown instead.
  */
 async function listingOf(folder: string): Promise<Listing> {
   const names = (await fs.readdir(folder).catch(throwIfDiskError)) ?? [];

@@ -1,7 +1,7 @@
 import { accessSync } from 'node:fs';
 import { constants } from 'node:os';
 
-/** Recognises the errors of a disk or share that cannot respond. None of them says whether a file exists. */
+/** The error codes of a disk or share that cannot respond. None of them says whether a file exists. */
 export const DISK_ERRORS = ['EIO', 'ENOTCONN', 'ECONNABORTED', 'ESTALE', 'EHOSTDOWN'] as const;
 
 /** @param error what a call of the file system has thrown. A socket's errors have some of the same codes */

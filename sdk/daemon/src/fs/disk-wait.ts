@@ -12,8 +12,8 @@ const SILENT_DISK_MS = 2_000;
 
 /**
  * A script that touches the disks of its arguments. The kernel answers a lookup from its cache for a while after a hang
- * has begun, but never `statfs`. That call goes to the nearest folder or link of each path. The number of paths is
- * capped, because a list may name thousands.
+ * has begun, but never `statfs`. That call goes to the nearest folder or link of each path. The number of those targets
+ * is capped, because a list may name thousands.
  */
 const TOUCH = `
 last= count=0

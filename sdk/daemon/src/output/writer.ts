@@ -3,9 +3,9 @@
  * After that the first quarter stays, and the oldest piece after it is evicted for the newest.
  *
  * A step's standard output is its value. The pieces that hold any of it have a limit of their own, and are never
- * evicted for those that hold only standard error. The oldest of them are evicted at that limit, and at the host's
- * reserve. The value then cannot be replayed, but its reader still gets all of it if the caller honours {@link
- * OutputWriter.mustWait}.
+ * evicted for those that hold only standard error. They are evicted at their own limit and at the host's reserve, and
+ * the value then cannot be replayed. At the reserve its reader still gets all of it, if the caller honours
+ * {@link OutputWriter.mustWait}.
  *
  * A write never throws, flushes, or keeps a file open. No file is touched before the first byte. The writer leaves the
  * host's reserve of free space alone, so output cannot starve the journal.
@@ -255,7 +255,10 @@ export class OutputWriter {
     }
   }
 
-  /** Returns smaller pieces on a small disk, so that the oldest can be evicted while a reader is at the newer ones. */
+  /**
+   * Returns the size of a piece of the value. It is smaller on a small disk, so that the oldest piece can be evicted
+   * while a reader is at the newer ones.
+   */
   #valuePieceBytes(): number {
     const capacity = this.#kept.reduce((sum, { bytes }) => sum + bytes, this.#spareBytes);
     return Math.min(Math.max(Math.ceil(capacity / PIECES), MEASURE_EVERY_BYTES), MAX_VALUE_PIECE_BYTES);

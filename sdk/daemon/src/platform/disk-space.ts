@@ -44,7 +44,9 @@ const XFS_FREE_MS = 250;
 const STAT_TIMEOUT_MS = 5_000;
 const STAT_UNIT = ['-f', '-c', '%S', '--'];
 
-/** Caches by device number, because finding a value costs a process or several file reads. */
+/**
+ * These caches are keyed by device number. They exist because finding a value costs a process or several file reads.
+ */
 const fuseUnits = new Map<number, number>();
 const btrfsCounters = new Map<number, string | undefined>();
 

@@ -1,4 +1,4 @@
-/** Lists the host's mounts, and checks which one a path lies on. */
+/** Lists the host's mounts, and checks whether a path lies below a mount point. */
 import { readFileSync } from 'node:fs';
 
 export interface Mount {

@@ -116,7 +116,7 @@ function rowsOfProc(pids: readonly number[]): Row[] {
 }
 
 function rowsOfPs(pids?: readonly number[]): Row[] {
-  // Request `comm` only for specific pids, because it costs ps a system call for each process.
+  // Request `comm`, the command line's first word, only for specific pids, because each costs ps a system call.
   const columns = ['pid', 'ppid', 'pgid', 'state', 'lstart', ...(pids === undefined ? [] : ['comm'])];
   return ps(columns, pids).map(([pid, parent, group, state = '', ...words]) => ({
     pid: Number(pid),

@@ -180,8 +180,8 @@ async function awaitScript(
 }
 
 /**
- * Waits briefly for a container that the engine is still creating after its client has gone. That matters only if it
- * would block a `--name`.
+ * Whether a container appears shortly after its client has gone, because the engine finishes a creation regardless.
+ * This waits only for a run with `--name`, because such a container would block that name.
  */
 async function appearsLate(run: ContainerRun, clientMs: number | undefined, signal: AbortSignal): Promise<boolean> {
   const hasName = run.argv.some((word) => /^--name(?:=|$)/.test(word));

@@ -8,10 +8,10 @@
  */
 import { type Fault, faultOf } from '@reelhost/reelbolt-protocol/faults';
 
-/** The most runners that the gateway lets one job avoid. */
+/** The maximum number of runners that the gateway lets one job avoid. */
 export const MAX_AVOIDED = 32;
 
-/** How many failures of each kind one attempt may survive. */
+/** How often one attempt may order a new job after each kind of failure. */
 export const MAX_FAILURES = {
   lost: 4,
   /** Hand-backs and evictions say nothing about the work. Further ones count as lost runners. */

@@ -188,7 +188,7 @@ function withJob(state: RestartState, change: Partial<JobLog>): RestartState {
   return { ...state, job: state.job && { ...state.job, ...change } };
 }
 
-/** Empties the list of logged ops. A later run can then continue in this job, but cannot repeat it. */
+/** Empties the list of logged ops. A later run cannot repeat this job, and can continue in it only if `isRestored`. */
 function stopLogging(state: RestartState, isNewJob = false): Decision {
   return written(withJob(state, { ...NO_STEPS, isRepeatable: false }), isNewJob);
 }

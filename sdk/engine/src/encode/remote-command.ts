@@ -22,7 +22,7 @@ const LIST_OR_PATTERN = /\.(?:m3u8|mpd|ffconcat)$|%\d{0,2}d[^/]{0,255}\.(?:png|j
 const IMPLICIT_FILES = ['vidstabdetect', 'vidstabtransform'];
 /** Filters whose first unnamed value is not a file, unlike that of the other filters that use files. */
 const FILE_IS_NOT_FIRST = ['curves', 'selectivecolor', 'showcqt', 'metadata', 'ametadata'];
-/** The most names that the gateway accepts in one list of `requires`. */
+/** The maximum number of names that the gateway accepts in one list of `requires`. */
 const MAX_REQUIRED = 64;
 
 function refuse(what: string): never {

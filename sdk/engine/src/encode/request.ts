@@ -23,7 +23,7 @@ export interface EncodeProgress {
   /** The number of chunks, which is 1 for an encode in one piece. */
   readonly chunks: number;
   /**
-   * What ffmpeg has written so far. It is set only while the length of the output is unknown, so that `share` stays 0.
+   * What ffmpeg has written so far. It is set only while the output's length is unknown, in which case `share` stays 0.
    */
   readonly detail?: string;
   /** The current transfer of an encode in one piece. The encode's `share` does not change during a transfer. */
@@ -38,8 +38,8 @@ export interface EncodeProgress {
 /** The options of `engine.encode`, all of which have defaults. */
 export interface EncodeOptions extends GroupOptions {
   /**
-   * The length of a chunk, at least 1. Default: 60 for a preset that plans over ten minutes of video, otherwise
-   * `'off'`.
+   * The length of a chunk in seconds, at least 1. Default: 60 for a preset that plans over ten minutes of video,
+   * otherwise `'off'`.
    */
   readonly chunkSec?: number | 'off' | undefined;
   /**

@@ -7,8 +7,8 @@ import { sleep, throwIfCancelled } from '../gateway/gateway-api.js';
 import { knownStores, send } from '../net/trust.js';
 
 /**
- * The most tries without progress. A network outage has a time limit instead, and a store that reports itself
- * unavailable is retried until both limits are reached.
+ * The maximum number of tries without progress. A network outage has a time limit instead, and a store that reports
+ * itself unavailable is retried until both limits are reached.
  */
 const MAX_TRIES = 6;
 const RETRY_MS = 500;

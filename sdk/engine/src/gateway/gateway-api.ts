@@ -117,7 +117,10 @@ export class GatewayApi {
     }
   }
 
-  /** Makes one try. Once the address is confirmed, a reply that is not the gateway's own counts as an outage. */
+  /**
+   * Makes one try. Once the address is confirmed, a reply that is not the gateway's own counts as an outage, unless it
+   * says that the request is too large, or that an extension's route is missing.
+   */
   async #request(method: string, path: string, body: Json | undefined, signal?: AbortSignal): Promise<Answer | Error> {
     let reply = await this.#try(method, path, body, signal);
     this.#isConfirmed ||= this.#contact?.isKnown === true;

@@ -110,7 +110,7 @@ export abstract class Session {
   async close(): Promise<void> {
     await this.#last;
     const { open } = this.placement;
-    // Cancel if the session is ahead, because a `close` would wait for an op that only the earlier run wanted.
+    // Cancel a session that is ahead of this run, because `close` would wait for an op that only the earlier run sent.
     if (open === undefined || this.log.isAhead) return await this.cancel(END_WITHIN_MS);
     const { api, signal } = this.#context;
     // A run that starts while the session closes must not resume it.

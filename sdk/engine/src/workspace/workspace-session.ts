@@ -35,7 +35,7 @@ export interface WorkspaceEntry {
   readonly bytes: number;
 }
 
-/** The most files in one `hydrate` op. Each file has a URL, and an op is limited to 4 MiB. */
+/** The maximum number of files in one `hydrate` op. Each file has a URL, and an op is limited to 4 MiB. */
 const FILES_AT_ONCE = 1_000;
 /** The extensions from which Remotion derives a codec. */
 const FORMATS = new Set([
