@@ -119,7 +119,10 @@ export function isFromEarlierBoot(container: { readonly Labels: Labels; readonly
   return container.State !== 'running' && Boolean(boot && own) && boot !== own;
 }
 
-/** Whether the executor in the labels has ended. False if it ran on another machine or in another PID namespace. */
+/**
+ * Whether the executor in the labels has ended. False if it ran on another machine, in another PID namespace or before
+ * a reboot.
+ */
 function isOrphan(found: Labels): boolean {
   const parts = (found[LABEL.generation] ?? '').split('/');
   const [pid = '', mark = ''] = parts.slice(-2);

@@ -139,8 +139,8 @@ async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
 }
 
 /**
- * Whether the command opens no media, as `-version` and `-h encoder=libx264` do not. `-sources` and `-sinks` are
- * excluded, because they open devices.
+ * Whether the command only prints information and opens no media, like `-version` or `-h encoder=libx264`. `-sources`
+ * and `-sinks` are excluded, because they open devices.
  */
 function onlyPrintsInformation(argv: readonly string[]): boolean {
   const isLevel = (word: string | undefined): boolean => word === '-v' || word === '-loglevel';

@@ -1,4 +1,7 @@
-/** Finds the files that a filtergraph names. The argv validator allows only the options listed here to name a file. */
+/**
+ * Finds the files that a filtergraph names. In a gateway's job, the argv validator allows only the options listed here
+ * to name a file.
+ */
 import { parseGraph } from './filtergraph.js';
 import type { Pair } from './token.js';
 

@@ -31,7 +31,7 @@ async function examine(file: string, demuxer: string, stream: Stream, programs: 
     const { packets } = await packetsOf(file, programs.ffprobe, stream, '%+#1');
     return { ...stream, hiddenSec: Math.max(0, -numberOf(packets?.[0]?.pts_time)) };
   }
-  // Only AAC in a broadcast needs the scan. It states its format in every frame, and Matroska and MP4 once per track.
+  // Scan only AAC outside Matroska and MP4, which state its format once per track. A broadcast does in every frame.
   if (demuxer === 'matroska' || !stream.codec_name?.startsWith('aac') || !isDecodable(stream)) return stream;
   const scan = `-map 0:${stream.index} -af ${SHOW_FORMATS} -f null -`.split(' ');
   const log = await programs.ffmpeg(['-nostats', '-i', fileArgument(file), ...scan]);

@@ -8,7 +8,7 @@ const ENCRYPTED_TAG = /^(?:enc[av]|drm[is]|aavd)$/;
 /** Matches what the MP4 and ASF demuxers log about an encrypted file. */
 export const ENCRYPTION_LOGGED = /\] (?:DRM protected stream|hit EOF while reading sub-sample encryption info)/;
 
-/** Rejects a file with any sign of encryption. @throws MediaError input_unsupported */
+/** Rejects an encrypted file. @throws MediaError input_unsupported */
 export function refuseEncrypted({ label, streams, packets, lastPackets = [], isAudioEncrypted, log }: Probe): void {
   const isEncrypted =
     isAudioEncrypted ||

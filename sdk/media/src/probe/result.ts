@@ -38,7 +38,8 @@ export interface Probe {
   /** Whether the main video is H.265 with more than one layer. */
   readonly hasLayers?: boolean;
   /**
-   * Whether the audio is encrypted. It is set only for an MP4 without readable video, whose packets would show that.
+   * Whether the audio is encrypted. It is set only for an MP4 without readable video. Otherwise the video's packets
+   * show the encryption.
    */
   readonly isAudioEncrypted?: boolean;
   /** ffprobe's warnings. */

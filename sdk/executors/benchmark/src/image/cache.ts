@@ -53,7 +53,7 @@ export class ImageCache {
       if (image === undefined) throw new TaskError('pull_failed', 'the container engine did not keep the image');
       this.log.info({ event: 'image.pulled', image: reference, bytes: image.Size });
       this.#usedAt.set(image.Id, Date.now());
-      // Check the size that `trim` used too. With the containerd store, only the image list counts unpacked layers.
+      // Also check the size that `trim` used. With the containerd store, only the image list counts unpacked layers.
       this.#checkSize((await this.trim(context.signal)).get(image.Id) ?? 0);
     }
     this.#checkSize(image.Size);

@@ -1,5 +1,5 @@
 /**
- * Decides from the reports of two probe containers whether an engine contains a hostile program. The control container
+ * Decides from the reports of two probe containers whether an engine confines a hostile program. The control container
  * has the engine's normal network and must reach its own listener. Otherwise the sandboxed container's failure to reach
  * that listener would prove nothing.
  */

@@ -1,5 +1,5 @@
 /**
- * Checks that the engine contains a hostile program, before the executor offers any work. The same program runs in two
+ * Checks that the engine confines a hostile program, before the executor offers any work. The same program runs in two
  * containers: a control on the engine's normal network, and a sandbox with the settings of every command.
  */
 import { randomUUID } from 'node:crypto';

@@ -135,7 +135,8 @@ async function nameNewSegments(finished: readonly FinishedFile[]): Promise<Reado
 }
 
 /**
- * Gives a file its final name, or its fallback name if that is taken and may not be replaced.
+ * Gives a file its final name, or its fallback name if the final one is taken and may not be replaced. A segment fails
+ * instead, unless the existing file plays the same.
  * @returns the final path
  */
 async function giveName(file: FinishedFile): Promise<string> {

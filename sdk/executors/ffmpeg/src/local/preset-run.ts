@@ -49,7 +49,7 @@ export interface PresetJob {
   readonly chunks: PresetChunks;
 }
 
-/** Encodes in chunks if the job asks for them. Both methods take the files' real paths. */
+/** Encodes in chunks if they are wanted and possible. Both methods take the files' real paths. */
 export interface PresetChunks {
   encode(request: PlanRequest | { readonly argv: readonly string[] }, onePass: OnePass): Promise<PresetEnd>;
   /** Predicts the chunks of a dry run. @returns fields for its report */

@@ -22,8 +22,8 @@ const NOT_ON_WHITELIST = /\[([\w,]+) @ \w+\] (?:\[error\] )?Format not on whitel
 const FOLDER_PATTERN = /[*?[{]|%\d{0,3}d/;
 
 /**
- * Turns a denial into a local job's error. It rewords the message, because the validator's mentions sessions and new
- * names.
+ * Turns a denial into a local job's error. It rewords the message, because the user knows neither sessions nor the
+ * files' new names.
  */
 export function refusal(denial: Denial, renamed: RenamedArgv): TaskError {
   const { rule, argument, missing } = denial;

@@ -16,7 +16,8 @@ import { holdsLinks } from './linked-inputs.js';
 import { type LocalNames, MANY_FILES, realPath } from './local-names.js';
 
 /**
- * The maximum number of files that the sandbox exposes. bubblewrap takes 9,000 arguments, and each file needs three.
+ * The maximum number of files and folders that the sandbox exposes separately. bubblewrap takes 9,000 arguments, and
+ * each file needs three.
  */
 const MAX_SHOWN_FILES = 2_500;
 /** What ffmpeg and its encoders add to the prefix of a two-pass log. */

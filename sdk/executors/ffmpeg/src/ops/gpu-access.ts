@@ -59,7 +59,7 @@ export async function gpuProblem(
   const { programs, capabilities, sandbox, environment, gpu } = services;
   const question = { ...services, ffmpeg: programs.ffmpeg, folder: environment['HOME'] ?? tmpdir(), userVariables };
   const named = gpuEncodersOf(model);
-  // Take the names from ffmpeg's own list, so that no text from the job reaches a trial outside the sandbox.
+  // Take the names from ffmpeg's own list, so that no argument of the job reaches a trial outside the sandbox.
   for (const encoder of capabilities.encoders.filter((name) => named.includes(name))) {
     const state = await diagnoseEncoder(question, encoder);
     if (state.kind === 'blocked') {

@@ -51,7 +51,10 @@ export interface CapabilityQuestion {
   note?(encoder: string, reason: string): void;
 }
 
-/** Lists the encoders, decoders and filters that work. It never rejects. */
+/**
+ * Lists the encoders, decoders and filters of this ffmpeg. Only `hardwareEncoders` and the filter `aselect` are tried.
+ * It never rejects.
+ */
 export async function probeCapabilities(question: CapabilityQuestion): Promise<Capabilities> {
   const { ffmpeg, sandbox, memory } = question;
   const ask = async (words: string): Promise<string> => {

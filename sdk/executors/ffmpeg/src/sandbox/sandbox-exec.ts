@@ -23,8 +23,8 @@ const ENCODER_SERVICES = `(allow iokit-open)
 `;
 
 /**
- * The readable system folders. They include only Homebrew's packages, because its `etc` and `var` hold configuration
- * and databases.
+ * The readable system folders. Of Homebrew they include only the packages, because its `etc` and `var` hold
+ * configuration and databases.
  */
 const SYSTEM_FOLDERS = [
   '/usr/lib',

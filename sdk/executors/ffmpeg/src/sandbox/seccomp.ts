@@ -72,8 +72,8 @@ function rulesOf(known: Architecture, options: FilterOptions): Instruction[] {
 }
 
 /**
- * Allows only the Unix sockets that need `connect` or `accept` to reach another process. A datagram socket, even one of
- * a pair, can send to any address, and neither Landlock nor a read-only mount stops that.
+ * Allows only the Unix sockets that need `connect` or `accept` to reach an unrelated process. A datagram socket, even
+ * one of a pair, can send to any address, and neither Landlock nor a read-only mount stops that.
  */
 function connectedUnixOnly(number: number): Instruction[] {
   return [

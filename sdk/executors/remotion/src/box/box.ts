@@ -40,7 +40,7 @@ export interface BoxOptions extends Quota, ConfiguredLimits {
   readonly priority?: CpuPriority;
   /** Starts a process that kills the commands if this one dies. Without it they run until the next executor starts. */
   readonly guardsCommands?: true;
-  /** Whether the broker has an open workspace session. If unknown, any workspace in the engine counts as one. */
+  /** Whether the broker has an open workspace session. If unknown, any of this host's workspaces counts as one. */
   hasOpenSession?(): Promise<boolean | undefined>;
   /** Waits between two checks of the engine, and rejects when `signal` aborts. Default: a timer. */
   sleep?(ms: number, signal: AbortSignal): Promise<void>;

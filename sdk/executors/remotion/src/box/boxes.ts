@@ -98,7 +98,7 @@ class EngineBoxes implements Boxes {
     return runCommand(place, session, volumeContainer, command);
   }
 
-  /** Starts a guard that removes the commands if this process dies, because nothing else limits what they write. */
+  /** Starts a guard that removes the commands if this process dies, because only this process watches their writes. */
   async #guard(socketPath: string): Promise<void> {
     if (this.options.guardsCommands !== true) return;
     const guard =

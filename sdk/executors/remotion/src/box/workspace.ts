@@ -9,7 +9,7 @@ import { AgentRefusal, type Answered } from './agent/link.js';
 import { type AgentOps, MAX_BODY_BYTES, TEMPORARY_FOLDER } from './agent/protocol.js';
 import type { Command, CommandEnd, Entry, Workspace } from './box.js';
 
-/** The agent's own error codes, which become the op's error code unchanged. The others come from the file system. */
+/** The agent's error codes that an op reports as its own. */
 const OP_CODES: ReadonlySet<string> = new Set(['invalid_path', 'output_too_large']);
 
 /** The sandbox operations on which a workspace is built. */

@@ -16,7 +16,10 @@ const PAIRED_MEMORY_SHARE = 0.8;
 /** The limit counts threads, and the bundler, each tab of the browser and ffmpeg size their thread pools by the CPUs. */
 const PROCESSES_PER_CPU = 64;
 
-/** Returns a command's limits. `machine` is the engine's, whose CPUs a command all sees. Its memory is 0 if unknown. */
+/**
+ * Returns a command's limits. `machine` describes the container engine's machine, and its memory is 0 if unknown. A
+ * command sees all of its CPUs.
+ */
 export function commandLimits(
   configured: ConfiguredLimits,
   pairing: Pairing,

@@ -118,7 +118,10 @@ async function show({ engine, container }: FoundEngine, _values: Values, { image
   return ExitCode.done;
 }
 
-/** Removes the image, its containers and the volumes of ended sessions. It refuses while an executor uses the image. */
+/**
+ * Removes the image with its imported base, its containers and their volumes, and the volumes of ended sessions. It
+ * refuses while an executor uses the image.
+ */
 async function remove({ engine }: FoundEngine, _values: Values, { image }: Settings): Promise<number> {
   const { docker } = engine;
   const label = [LABEL.kind];

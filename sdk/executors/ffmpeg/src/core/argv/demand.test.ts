@@ -44,7 +44,7 @@ describe('the resource limits of an argv', () => {
     ['many long graphs', 'demand.graphs', times(3, () => ['-lavfi', `null${' '.repeat(1e6)}`])],
     ['a number that is an expression', 'value.type', ['-threads', '9*9999', ...INPUT, 'out.mp4']],
     ['a number that is a name', 'value.type', ['-threads', 'max', ...INPUT, 'out.mp4']],
-  ])('does not include %s', (_, rule, argv) => {
+  ])('refuse %s', (_, rule, argv) => {
     expect(ruleFor(argv)).toBe(rule);
   });
 

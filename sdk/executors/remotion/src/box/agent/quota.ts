@@ -1,6 +1,7 @@
 /**
  * Counts what a workspace holds, and keeps the agent's own writes within the quota. No engine limits a volume on disk
- * without root, so nothing else enforces the quota. A file counts by its blocks, and only once for all its hard links.
+ * without root, so the quota relies on this count alone. A file counts by its blocks, and only once for all its hard
+ * links.
  */
 import {
   chmodSync,
@@ -31,7 +32,10 @@ const TICK_MS = 10;
 
 /** Tracks how much of its quota one workspace has left. */
 export class Ledger {
-  /** The free quota at the last measurement, minus the agent's writes since. The host measures after each command. */
+  /**
+   * The free quota at the last measurement, minus the agent's writes since. The host measures after each command, so
+   * this does not overstate what is left for the next op.
+   */
   #free: { bytes: number; files: number } | undefined;
 
   constructor(private readonly quota: Quota) {}
@@ -67,7 +71,7 @@ export class Ledger {
     this.#free = { bytes: this.#free.bytes - bytes, files: this.#free.files - files };
   }
 
-  /** Truncates the files that a stopped command wrote beyond the quota or into the reserve. Older files stay whole. */
+  /** Truncates what a command wrote beyond the quota or into the reserve. Older files stay whole. */
   trim(sinceMs: number): void {
     const seen = new Set<number>();
     const changed: { ino: number; bytes: number }[] = [];
