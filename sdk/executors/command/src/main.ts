@@ -1,6 +1,5 @@
 /**
- * Implements `reelhost executor command`, which serves one program as a task, or all the host's tasks under `reelhost
- * up`.
+ * Implements `reelhost executor command`. It serves one program as a task, or under `reelhost up` all the host's tasks.
  */
 import { getPriority, setPriority } from 'node:os';
 import type { Logger } from '@reelhost/daemon';

@@ -100,7 +100,7 @@ export async function serveSessions<Own extends object, Table extends OptionTabl
 ): Promise<number> {
   const table = { ...SESSION_OPTIONS, ...executor.options } as typeof SESSION_OPTIONS & Table;
   const usage = `usage: reelhost executor ${executor.name} [options]\n\n${executor.about}\n\n${describeOptions(table)}`;
-  // Under `up`, a missing `--ca-file` is not a usage error, because each attempt to open reads it again.
+  // Under `up`, an unreadable `--ca-file` is not a usage error, because each attempt to open reads it again.
   const isDeferred = retriesFaults() && !argv.includes('--check');
   const first = isDeferred ? { ...table, 'ca-file': { ...table['ca-file'], read: () => '' } } : table;
   const reread = () => readOptions(table, argv) as OptionValues<typeof table>;
@@ -237,7 +237,7 @@ function sourceCacheOf(
 ): NonNullable<Services['sourceCache']> {
   // Trim the cache, because the limit may be lower than at the last start.
   if (stateDir !== undefined && limitBytes !== undefined) new SourceCacheFolder(stateDir).trim(limitBytes);
-  // Ops share one cache object, because it remembers running evictions, and stores whose ETags are not digests.
+  // Ops share one cache object, because it remembers running evictions and which stores' ETags are not digests.
   let cache: SourceCache | undefined;
   return ({ sessionsDir, hostReserveBytes }) => {
     if (sessionsDir === undefined) return undefined;

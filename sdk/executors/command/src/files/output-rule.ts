@@ -72,8 +72,8 @@ const LOSSES = {
 } as const;
 
 /**
- * Warns of undelivered files, which may be scratch files. If the job has an `out` but no outputs, it fails instead,
- * because the leftovers are probably its result.
+ * Warns of undelivered files, which may be scratch files. If the job has an `out` and `leftovers` but no outputs, it
+ * fails instead, because the leftovers are probably its result.
  * @returns the job's warnings
  * @throws TaskError `output_missing`
  */

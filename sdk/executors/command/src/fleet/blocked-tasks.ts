@@ -1,13 +1,14 @@
 /**
  * Tracks which offered tasks could not start now, so that the gateway sends their jobs to other hosts. A task is
- * blocked while one of its jobs waits. If that job leaves the host, the task stays blocked until its blocker changes.
+ * blocked while one of its jobs waits. If that job leaves the host while it waits for a slot, a resource or the queue,
+ * the task stays blocked until its blocker changes or a time limit passes.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { BrokerClient } from '@reelhost/sdk';
 import { fieldsOf } from './task-op.js';
 
 const POLL_EVERY_MS = 1_000;
-/** After this time a task is unblocked, even if its blocker has not changed. */
+/** How long a task stays blocked after its job has left, if its blocker does not change. */
 const LONGEST_BLOCK_MS = 600_000;
 /** The time limit for a blocker that cannot be watched, such as a full queue. */
 const UNWATCHED_BLOCK_MS = 30_000;

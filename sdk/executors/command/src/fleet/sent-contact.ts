@@ -1,6 +1,7 @@
 /**
- * Decides whether jobs wait for a gateway that this process has not reached yet. They wait if a batch from before the
- * host's restart is among them. Otherwise a new job fails soon, so that a script can fall back on this host.
+ * Decides whether jobs wait for a gateway that this process has not reached yet. They wait if it has answered since the
+ * host started. An older answer counts too, once a job from before that start has arrived. Otherwise a job fails soon,
+ * so that a script can fall back on this host.
  */
 import { GatewayContact, stateDirOf } from '@reelhost/daemon/internal';
 import type { TaskContext } from '@reelhost/sdk';

@@ -11,7 +11,7 @@ import { CANNOT_START, fieldsOf } from './task-op.js';
 
 /** After this time without an executor, the sender gets its job back, which then moves or waits at the gateway. */
 const EXECUTOR_UNAVAILABLE_MS = 30_000;
-/** How long a cancelled step may take to stop. The SDK gives a handler 10 s, and a program gets SIGKILL after 5 s. */
+/** How long to wait for a cancelled step. The SDK gives a handler 10 s, and a program gets SIGKILL after 5 s. */
 const STOP_WITHIN_MS = 8_000;
 /** Limits the reason for waiting, because a gateway truncates a long detail and the sender needs its end. */
 const MAX_REASON_CHARS = 200;

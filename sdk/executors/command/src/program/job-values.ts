@@ -64,7 +64,7 @@ function unitsOf(resource: string, { units = {} }: TaskContext): string {
 
 /**
  * Extends `env` with the filled templates, and with variables such as `REELHOST_USES_GPU` for the units of `gpu`. Such
- * a variable in `env` is dropped, because it describes the job that started this host or submitted this one. |
+ * a variable in `env` is dropped, because it describes the job that started this host or submitted this one.
  * @param directory the base of `{name:path}`
  * @throws TaskError `invalid_args`
  */

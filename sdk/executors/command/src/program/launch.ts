@@ -26,8 +26,8 @@ export interface CommandTemplate {
   /** The working directory. It defaults to the submitter's directory. */
   readonly workingDir: string | undefined;
   /**
-   * The directory if neither the task nor the job names one. A process with several tasks changes its own, so it is
-   * saved.
+   * The directory if neither the task nor the job names one. It is recorded at the task's start, because a process that
+   * serves several tasks changes its own directory.
    */
   readonly startDir: string;
   /** The key `inputs`: the arguments whose values are paths that the program reads. */

@@ -68,7 +68,10 @@ export async function flushRun(finished: FinishedRun, job: TaskContext, scripts:
   }
 }
 
-/** Omits an offered task's outputs inside its session, because its op flushes those files one by one. */
+/**
+ * Returns the outputs to flush. An offered task's op flushes the files in its session one by one, so such a job flushes
+ * only the outputs that are declared outside the sessions.
+ */
 function outputsToFlush({ outputs }: FinishedRun, { stepRules, terms }: TaskContext): FinishedRun['outputs'] {
   if (stepRules?.session_flushed !== true) return outputs;
   return (outputs ?? []).filter((path) => !path.startsWith(`${terms.sessionsDir}/`));

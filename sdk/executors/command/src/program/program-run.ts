@@ -118,7 +118,8 @@ async function runProcess(
     // Podman's container and its monitor are in the tree. Killing them would defeat `-d`, `--stop-timeout` and `--rm`.
     // A task that stops must kill them, because Podman has no daemon, and a service manager would kill `podman stop`.
     sparesDaemonsUntil: containerDetach,
-    // Only the client can pass SIGTERM on to Docker's container. Podman's may die with its client, in the middle of a save.
+    // Only the client can pass SIGTERM on to Docker's container. Podman's container may die with its client, in the
+    // middle of a save.
     terminatesAtCrash: containerDetach !== undefined && basename(launch.program) === 'docker',
     ...wrap?.([program, ...argv]),
     get killAfterMs(): number {

@@ -18,9 +18,9 @@ import { isCovered, PrivateCopies } from './private-copies.js';
 /** Each mounted entry takes a descriptor and a mount. */
 const MAX_MOUNTED_ENTRIES = 500;
 /**
- * Matches the statistics of x264 and x265, which are shown as links. They are too large to copy, and nothing can be
- * renamed over a mount, so x264 would succeed with the old file. Other files stay mounts, because tar and cp -a would
- * store a link without its data.
+ * Matches the statistics of x264 and x265, which are shown as links if they were not copied, for example because they
+ * are too large. Nothing can be renamed over a mount, so x264 would succeed with the old file. Other files stay mounts,
+ * because tar and cp -a would store a link without its data.
  */
 const ENCODER_STATISTICS = /\.(?:mb|cu)tree$/;
 const SQLITE_HEADER = 'SQLite format 3\0';

@@ -38,6 +38,7 @@ export interface NamedInputs {
 
 /**
  * The real paths of the input folders that contain the working directory, or lie in it. On a fleet they are writable.
+ * Both lists are empty for a watch's job.
  */
 export interface StartFolders {
   readonly overlays: string[];

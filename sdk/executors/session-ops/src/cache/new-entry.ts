@@ -24,8 +24,8 @@ export interface EntryPlan {
   /** False if the ETag claims a digest that `check` does not compare. */
   readonly isValidated: boolean;
   /**
-   * True if such an ETag has contradicted its content before. `check` then runs to the end even if the entry is
-   * abandoned, because only a passed check clears that doubt.
+   * True if the last download of this key group (`SourceKey.group`) contradicted its ETag. `check` then runs to the end
+   * even if the entry is abandoned, because only a passed check clears that doubt.
    */
   readonly isDoubted: boolean;
   readonly verified: VerifiedContent;

@@ -47,7 +47,7 @@ const POLL_MS = { minimum: 10, maximum: 500 };
 const MAX_DOUBTED = 1_000;
 
 export class SourceCache {
-  /** The key groups whose last download contradicted its ETag, so that their next download may not be cached either. */
+  /** The key groups whose last download contradicted its ETag. Their next download might fail that check too. */
   readonly doubted = new Set<string>();
   readonly verified = new VerifiedContent();
 
@@ -195,7 +195,10 @@ export class SourceSlot {
     }
   }
 
-  /** Makes space for an entry and for the session's file. Nothing is evicted for an entry that could not stay. */
+  /**
+   * Whether an entry fits the cache's limit, and the disk beside the session's file. It may evict others to meet the
+   * limit, but not for an entry that could not stay.
+   */
   #admit(bytes: number, comingBytes: number, mayEvict: boolean): boolean {
     const { folder, options } = this.cache;
     const missingBytes = comingBytes * 2 - folder.slackBytes(options.reserveBytes);

@@ -151,7 +151,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
     stopped = reason;
     // A program that has exceeded a limit gets no grace period.
     if (reason === 'bound') return void signalTree(tree, 'SIGKILL');
-    // Withdraw the guard's SIGTERM, because a second one could interrupt a save.
+    // Withdraw the guardian's SIGTERM, because a second one could interrupt a save.
     if (request.terminatesAtCrash === true) guardian?.watch(pid, marker);
     terminate(tree);
     const graceMs = request.killAfterMs ?? KILL_AFTER_MS;

@@ -58,7 +58,10 @@ export function resourceBounds(memoryBytes = Math.floor(hostMemoryBytes() / 2), 
 
 /** Polls are rarer without /proc, where each one starts ps(1). */
 const POLL_MS = process.platform === 'linux' ? 250 : 1_000;
-/** The maximum polls between two scans. A new session needs its priority lowered, and can start without a new pid. */
+/**
+ * The maximum number of polls between two scans. A process can open a kernel session without a new pid, and that
+ * session needs its priority lowered.
+ */
 const SCAN_EVERY = 8;
 /**
  * The polls between two scans of all the host's processes. Those take CPU from the encoder, so other scans read only

@@ -52,7 +52,7 @@ export const WATCH_MS = 500;
  */
 const FASTEST = { bytesPerMs: 4 * 2 ** 20, entriesPerMs: 50 };
 const MAX_WATCH_MS = 2_000;
-/** How often to wait for freed space. Btrfs needs two commits to free a file that was being written. */
+/** How many times to wait for freed space. Btrfs needs two commits to free a file that was being written. */
 const MAX_SETTLES = 2;
 /** XFS preallocates up to twice the length of a growing file, and frees the rest when the file is closed. */
 const PREALLOCATION = { leastBytes: 64 * 1024, factor: 2 };
@@ -151,8 +151,8 @@ function breachOf(usage: DiskUsage, bounds: SessionBounds, before: ReadonlyMap<s
 }
 
 /**
- * Builds the error for a full disk, which is retryable, unlike a full session. A local run has no session, and passes a
- * reserve of 0.
+ * Builds the error for a full disk, which is retryable, unlike a full session. The reserve is 0 for a local run whose
+ * output is not on the disk of the host's sessions.
  */
 export function hostDiskFull(reserveBytes: number): TaskError {
   const message =

@@ -47,7 +47,7 @@ export interface FolderBounds {
 export interface FolderFiles extends SessionFiles {
   /** Flushes each target, and the names that lead to it. Call it once all of them are finished. */
   flushTargets(): Promise<void>;
-  /** Whether a target has replaced a pin, or a new pin was never linked into the session. */
+  /** Whether a target's path was a pin, or a new pin was never linked into the session. */
   mayHaveUnusedPins(): boolean;
 }
 

@@ -1,4 +1,7 @@
-/** Runs the worker thread of content-hash.ts. It keeps one hash for each stream, and answers its messages in order. */
+/**
+ * Runs the worker thread of content-hash.ts. It keeps one hash for each stream, and answers each `update` and `digest`
+ * in order.
+ */
 import { createHash, type Hash } from 'node:crypto';
 import { MessageChannel, parentPort } from 'node:worker_threads';
 import type { HashAnswer, HashOrder } from './content-hash.js';
