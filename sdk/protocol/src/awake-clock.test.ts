@@ -15,7 +15,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-it('leaves out a sleep that the system counts, and reports it', () => {
+it('excludes and reports a sleep that the system clock counts', () => {
   const clock = new AwakeClock(true);
   clock.onSleep = vi.fn();
   const start = clock.now();

@@ -1,18 +1,18 @@
 /**
- * The clock of every job's timeout. It stands still while the host sleeps.
+ * Measures the time of job timeouts, with a clock that stops while the host sleeps.
  *
- * On Linux `performance.now` does that. On macOS libuv reads `mach_continuous_time`, which goes on, and Node offers no
- * other clock. There a timer ticks, and a long gap between two ticks counts as sleep.
+ * On Linux, `performance.now` already stops during sleep. On macOS libuv reads `mach_continuous_time`, which keeps
+ * running, and Node offers no other clock. So on macOS a timer ticks, and a long gap between two ticks counts as sleep.
  */
 
 const TICK_MS = 1_000;
-/** A shorter gap is a busy host. */
+/** A gap between ticks of up to this length counts as a busy host, not as sleep. */
 const SLEEP_GAP_MS = 5_000;
 /** Node fires a longer timer at once. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 export class AwakeClock {
-  /** Called after each sleep that this clock has had to find itself. */
+  /** Called after each sleep that this clock has detected from a gap between its ticks. */
   onSleep: (sleptMs: number) => void = () => undefined;
   #readAt: number | undefined;
   #sleptMs = 0;
@@ -34,7 +34,7 @@ export class AwakeClock {
     return now - this.#sleptMs;
   }
 
-  /** Like `setTimeout`, for any length of waking time. Returns a function that cancels it. */
+  /** Like `setTimeout`, but counts only the time awake, and accepts any delay. Returns a function that cancels it. */
   after(ms: number, run: () => void): () => void {
     const dueAt = this.now() + ms;
     let timer: NodeJS.Timeout;
@@ -42,7 +42,7 @@ export class AwakeClock {
       const sleptBefore = this.#sleptMs;
       const check = (): void => {
         const leftMs = dueAt - this.now();
-        // Otherwise the timer alone decides, so that a test can fake it.
+        // The clock is consulted only after a sleep or a capped delay, so that a test can fake the timer alone.
         const isEarly = waitMs > MAX_TIMER_MS || this.#sleptMs > sleptBefore;
         if (isEarly && leftMs > 0) wait(leftMs);
         else run();

@@ -1,7 +1,7 @@
 /**
- * The messages of a broker: replies, errors and pushes, as they are on the wire. broker-reader.ts reads them and
- * ignores unknown fields. The files in sdk/conformance/corpus show each message, and a test compares the broker's own
- * messages with them.
+ * Declares the messages of a broker: replies, errors and pushes, as they are on the wire. broker-reader.ts reads them
+ * and ignores unknown fields. The files in sdk/conformance/corpus show each message, and a test compares the broker's
+ * own messages with them.
  */
 import type { ResourceCounts, ResourceUnits, TaskPolicy } from './host-policy.js';
 import type { RawJson } from './json/raw.js';
@@ -24,8 +24,8 @@ export interface JobView {
   readonly id: string;
   readonly task: string;
   /**
-   * Left out on `reelhost.1` connections, except in `status`. On others it is null if the peer might not be able to
-   * read it.
+   * The job's arguments. On `reelhost.1` connections only `status` includes them. On other connections they are null if
+   * the peer might not be able to read them.
    */
   readonly args?: RawJson;
   readonly state: JobState;
@@ -34,10 +34,10 @@ export interface JobView {
   readonly queue: string;
   readonly scheduled_at: number | null;
   readonly completed_at: number | null;
-  /** At most the latest: Tay's numeric code, and the kept error of the executor. */
+  /** Holds at most the latest error, with Tay's numeric code and the executor's stored error. */
   readonly errors: readonly JobErrorView[];
   readonly session_id?: string;
-  /** Newer Tay clients show it. This broker keeps every job. */
+  /** Newer Tay clients show this field. It never varies, because this broker journals every job. */
   readonly durability?: 'persistent';
 }
 
@@ -46,13 +46,16 @@ export interface EndedJobs {
   readonly done: number;
   readonly failed: number;
   readonly cancelled: number;
-  /** The first 32 jobs of each of these counts. Up to 0.14.0: the first 32 of all, and the first that failed. */
+  /**
+   * The ids of the first 32 jobs of each count above. Brokers up to 0.14.0 send the first 32 of all jobs, and the first
+   * failed one.
+   */
   readonly job_ids: readonly string[];
-  /** Closed sessions. The numbers do not include them. */
+  /** The sessions that have closed. The counts above do not include them. */
   readonly session_ids: readonly string[];
   /** How many of `done` were skipped. Absent before 0.5.0. */
   readonly skipped?: number | undefined;
-  /** The latest of these ends, in UTC ms. Absent before 0.5.0. */
+  /** When the latest of these jobs or sessions ended, in UTC ms. Absent before 0.5.0. */
   readonly last_ended_at?: number | undefined;
 }
 
@@ -86,14 +89,17 @@ export interface ScheduleView {
   readonly next_at: number | null;
   readonly last_at: number | null;
   readonly cancelled_at: number | null;
-  /** Grows with each declaration, firing and cancellation. Brokers up to 0.2.0 send neither this nor the next. */
+  /**
+   * Grows with each declaration, firing and cancellation. Brokers up to 0.2.0 send neither this field nor
+   * `active_job_id`.
+   */
   readonly revision?: number;
   readonly active_job_id?: string | null;
 }
 
 /** A schedule as `schedules` and `schedule_status` show it. */
 export interface DefinedScheduleView extends ScheduleView {
-  /** Null if the peer might not be able to read it. */
+  /** The arguments of each firing. Null if the peer might not be able to read them. */
   readonly args: RawJson;
   /** The cron expression, or the interval in milliseconds. */
   readonly expression: string | number;
@@ -120,7 +126,7 @@ export interface SessionView {
 
 /** An executor as registry watchers see it. */
 export interface RuntimeView {
-  /** Its name in the host's policy, if it has one. */
+  /** The executor's name in the host's policy, if it has one. */
   readonly name?: string;
   readonly runtime_id: string;
   readonly mode: Exclude<ConnectionMode, 'client'>;
@@ -128,11 +134,11 @@ export interface RuntimeView {
   readonly pid: number | null;
   readonly max_concurrency: number;
   readonly in_flight: number;
-  /** Whether it speaks `reelhost.1`. */
+  /** Whether the executor speaks `reelhost.1`. */
   readonly extension: boolean;
-  /** How long it has not answered the broker, or null when it answers. */
+  /** How long the executor has not answered the broker, or null if it answers. */
   readonly silent_ms: number | null;
-  /** Set while it is stopped for lack of work. It still serves its tasks: a job starts it. */
+  /** Set while the executor is on standby. Its tasks stay registered, and the next job starts it. */
   readonly standby?: 'stopping' | 'stopped' | 'starting';
   readonly tasks: Readonly<Record<string, RuntimeTaskView>>;
 }
@@ -148,10 +154,10 @@ export interface RuntimeTaskView {
 
 /** Free space on the disk of the state directory. */
 export interface SpaceView {
-  /** Null until it was measured. */
+  /** Null until the free space has been measured. */
   readonly free_bytes: number | null;
   readonly reserve_bytes: number;
-  /** Less is free than the reserve: the broker takes no new work. */
+  /** The free space is below the reserve, so the broker takes no new work. */
   readonly low: boolean;
 }
 
@@ -160,7 +166,7 @@ interface Base<T extends string> {
   readonly request_id: string;
 }
 
-/** The reply to `hello`; everything after `max_concurrency` only on a `reelhost.1` connection. */
+/** The reply to `hello`. The fields after `max_concurrency` are sent only on a `reelhost.1` connection. */
 export interface HelloOk extends Base<'hello_ok'> {
   readonly mode: ConnectionMode;
   readonly max_concurrency: number;
@@ -177,11 +183,11 @@ export interface HelloOk extends Base<'hello_ok'> {
     readonly max_args_bytes: number;
     readonly max_outstanding_requests: number;
     readonly max_tasks_per_message: number;
-    /** From 0.3.0 on. */
+    /** The longest timeout that a job may have. Absent before 0.3.0. */
     readonly max_timeout_ms?: number;
     /** Free space that executors leave on the disk of the sessions. */
     readonly host_reserve_bytes: number;
-    /** Output that is kept of a job. A broker without it does not know `output`. */
+    /** How much of a job's output is kept. A broker that omits this field does not know the `output` request. */
     readonly max_output_bytes?: number;
   };
   readonly resume?: readonly { readonly execution_id: string; readonly wanted: boolean }[];
@@ -199,28 +205,34 @@ export interface WireError {
   readonly code: string;
   readonly message?: string;
   readonly reason?: string;
-  /** For `task_failed`, `task_cancelled` and `job_cancelled`: the kept error of the job. */
+  /** For `task_failed`, `task_cancelled` and `job_cancelled`: the job's stored error. */
   readonly error?: JobError;
 }
 
-/** How a dependency has ended. Without `result_json` and `error` they did not fit, and must be asked for. */
+/**
+ * How a dependency has ended. If its outcome did not fit into the message, both `result_json` and `error` are absent,
+ * and the executor must request the outcome.
+ */
 export interface DependencyView {
   readonly job_id: string;
   readonly state: 'completed' | 'discarded' | 'cancelled';
   /** Also true for a completed job whose program failed. */
   readonly failed: boolean;
-  /** It was completed without a run, because of `run_if`. */
+  /** The dependency was completed without running, because of its `run_if`. */
   readonly skipped?: boolean;
-  /** False if it failed or was cancelled before an executor got it. */
+  /** False if the dependency failed or was cancelled before an executor received it. */
   readonly started?: boolean;
-  /** Another user of a shared socket has done this to it, or to a job that it depends on. */
+  /**
+   * What another user of a shared socket has done to the dependency. `dependency` means that such a user was involved
+   * in a job that this dependency itself depends on.
+   */
   readonly foreign?: 'submitted' | 'served' | 'cancelled' | 'dependency';
-  /** The exact text of the result. As a string it adds no levels to the message. */
+  /** The exact JSON text of the result. It is sent as a string, so that it adds no nesting levels to the message. */
   readonly result_json?: string;
   readonly error?: JobError;
 }
 
-/** The order to run a job. */
+/** The message that tells an executor to run a job. */
 export interface Execute extends Base<'execute'> {
   readonly reservation_id: string;
   readonly execution_id: string;
@@ -228,19 +240,19 @@ export interface Execute extends Base<'execute'> {
   readonly task: string;
   readonly args: RawJson;
   readonly timeout_ms: number;
-  /** The job's timeout, if `timeout_ms` was cut to fit a 32-bit timer. `readPush` puts it in that place. */
+  /** The job's timeout, if `timeout_ms` was cut to fit a 32-bit timer. `readPush` returns it as `timeout_ms`. */
   readonly full_timeout_ms?: number;
-  /** A supervisor replaces the process if work outlasts the timeout, so that work should keep its slot. */
+  /** Set if a supervisor replaces the executor when work outlasts its timeout. Such work should keep its slot. */
   readonly timeout_enforced?: boolean;
   readonly attempt?: number;
   readonly queue?: string;
-  /** Absent for 0. */
+  /** Absent if the priority is 0. */
   readonly priority?: number;
-  /** What the execution holds until its report. */
+  /** The resources that the execution holds until its report. */
   readonly uses?: ResourceCounts;
-  /** Which units those are, for the resources that name theirs. */
+  /** The units that the execution holds, for each resource that has named units. */
   readonly units?: ResourceUnits;
-  /** In the order of the option `after`. There if, and only if, `hello` had `after_results`. */
+  /** The job's dependencies, in the order of the option `after`. Present exactly if `hello` had `after_results`. */
   readonly after?: readonly DependencyView[];
   readonly exclusive?: boolean;
   readonly cwd?: string;
@@ -252,9 +264,9 @@ export interface Execute extends Base<'execute'> {
   /** For a step and its parts: the limit of its standard output, and the rules that it inherits. */
   readonly step_rules?: Pick<TaskPolicy, 'ignore_pause' | 'cpu_priority'> & {
     readonly max_output_bytes?: number | undefined;
-    /** The op that the step runs within flushes the step's files in its session. */
+    /** The step runs within an op, and that op flushes the files that the step writes into the session. */
     readonly session_flushed?: boolean | undefined;
-    /** The same for each run of a step, whereas its job id changes with each attempt of its parent. */
+    /** An id that is the same for each run of a step. The step's job id changes with each attempt of its parent. */
     readonly stable_id?: string | undefined;
   };
   readonly session_id?: string;

@@ -1,4 +1,4 @@
-/** Names of earlier releases. See docs/reference/compatibility.md. */
+/** Keeps the exported names of earlier releases working. See docs/reference/compatibility.md. */
 import type { BrokerMessage } from './broker-messages.js';
 import { MAX_TASK_OPS } from './limits.js';
 import { encode, type MessageFields } from './message-writer.js';

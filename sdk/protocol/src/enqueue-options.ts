@@ -1,6 +1,6 @@
 /**
- * The options of `enqueue` and `schedule`: their types, their ranges, and which exclude each other. An unknown option
- * is an error, because the sender relies on it. A null option counts as absent.
+ * Reads the options of `enqueue` and `schedule`, and checks their types, their ranges and which exclude each other. An
+ * unknown option is an error, because the sender relies on it. A null option counts as absent.
  */
 
 import { isBoundedText } from './envelope.js';
@@ -20,14 +20,14 @@ import {
 } from './limits.js';
 import type { EnqueueOptions } from './request-messages.js';
 
-/** The options of a request without any. */
+/** The options of a request that specifies none. */
 export const DEFAULT_OPTIONS: EnqueueOptions = {
   retries: REQUEST_LIMITS.defaultRetries,
   timeout_ms: REQUEST_LIMITS.defaultTimeoutMs,
   queue: DEFAULT_QUEUE,
 };
 
-/** The same where a broker has set other limits. */
+/** Returns the default options under a broker's own limits. */
 export function defaultOptions(limits: RequestLimits): EnqueueOptions {
   const { defaultRetries, defaultTimeoutMs } = limits;
   if (defaultRetries === DEFAULT_OPTIONS.retries && defaultTimeoutMs === DEFAULT_OPTIONS.timeout_ms)
@@ -47,7 +47,7 @@ type Setter = (draft: Draft, value: JsonValue, limits: RequestLimits) => string 
 
 const LATEST_MS = 8_640_000_000_000_000;
 
-/** Seconds as whole milliseconds, or undefined when it is no number in `min..max` milliseconds. */
+/** Converts seconds to whole milliseconds. Returns undefined for a non-number, or outside `minMs..maxMs`. */
 export function secondsToMs(value: JsonValue, minMs: number, maxMs: number): number | undefined {
   if (typeof value !== 'number') return undefined;
   const ms = Math.round(value * 1000);
@@ -108,7 +108,7 @@ const SETTERS: Readonly<Record<string, Setter>> = {
     return value === 'exponential' ? undefined : 'backoff can only be "exponential"';
   },
   durability(_draft, value) {
-    // Newer Tay clients can ask for less durability. This broker keeps every job.
+    // Newer Tay clients can request less durability. This broker journals every job regardless.
     return value === 'persistent' || value === 'volatile' ? undefined : 'durability must be "persistent" or "volatile"';
   },
   queue(draft, value, { maxNameBytes }) {
@@ -118,7 +118,10 @@ const SETTERS: Readonly<Record<string, Setter>> = {
   },
 };
 
-/** A default is left out, so that naming it does not make another definition. */
+/**
+ * The setters of a `reelhost.1` connection. An extension option that has its default value is omitted, so that a job
+ * has the same definition whether or not its request spells out the default.
+ */
 const EXTENSION_SETTERS: Readonly<Record<string, Setter> & Record<keyof JobLabels, Setter>> = {
   ...SETTERS,
   priority(draft, value) {

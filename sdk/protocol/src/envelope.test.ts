@@ -40,7 +40,7 @@ describe('an envelope', () => {
     expect(envelope.requestId).toBe('😀€');
   });
 
-  it('survives any bytes', () => {
+  it('is read from arbitrary bytes without throwing', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 200 }), (bytes) => {
         const read = readEnvelope(bytes);
@@ -50,7 +50,7 @@ describe('an envelope', () => {
     );
   });
 
-  it('finds every byte that makes good UTF-8 bad', () => {
+  it('detects every byte that makes its UTF-8 invalid', () => {
     const good = Buffer.from('{"version":1,"type":"heartbeat","request_id":"ä€😀"}');
     for (let at = 0; at < good.length; at += 1) {
       for (const byte of [0xff, 0xc0, 0x80, 0xed]) {
@@ -69,7 +69,7 @@ describe('an envelope', () => {
     }
   });
 
-  it('says of an oversized but good message whose it is', () => {
+  it('keeps the type and request id of a valid message that exceeds a value limit', () => {
     const read = readEnvelopeText(
       encode('succeeded', 'r9', {
         reservation_id: 'a',
@@ -98,7 +98,7 @@ describe('writing', () => {
     );
   });
 
-  it('takes only JSON that can be carried as raw', () => {
+  it('accepts as raw only JSON that the protocol can carry', () => {
     expect(raw('{"n":1180591620717411303424,"x":1.0}').text).toBe('{"n":1180591620717411303424,"x":1.0}');
     for (const text of ['', '{', '1 2', '{"a":1,"a":1}', '"\\ud800"', `${'['.repeat(40)}${']'.repeat(40)}`, '1e999']) {
       expect(() => raw(text), text).toThrow();

@@ -1,9 +1,9 @@
 /**
  * Reads the payload of a frame into an envelope. It checks the common fields and keeps all others as exact text.
  *
- * Order: UTF-8 (only if a byte is beyond ASCII), one walk over the bytes, then `version`, `type` and `request_id`. A
- * failure here ends the connection. Good JSON that exceeds a value limit still becomes an envelope, with `excess` set.
- * The reader must refuse that request and must not pass on its raw parts.
+ * One pass scans the JSON. UTF-8 is validated if a byte is beyond ASCII, and then `version`, `type` and `request_id`
+ * are checked. A failure here ends the connection. Valid JSON that exceeds a value limit still becomes an envelope,
+ * with `excess` set. The reader must refuse that request and must not pass on its raw parts.
  */
 import { isUtf8 } from 'node:buffer';
 import type { JsonValue } from './json/raw.js';
@@ -20,8 +20,8 @@ export type EnvelopeResult =
 const QUOTE = 34;
 
 /**
- * Indices into a text, four per member: start and end of the key, start and end of the value. The first is inverted if
- * the key has escapes.
+ * Indices into a text, four per member: start and end of the key, start and end of the value. The key's start is
+ * inverted (`~start`) if the key has escapes.
  */
 type Members = readonly number[];
 
@@ -44,7 +44,10 @@ export class Envelope {
     return at < 0 ? undefined : rawAt(this.text, this.members, at);
   }
 
-  /** A field's value, or undefined when the field is absent. Only for fields whose numbers are small. */
+  /**
+   * A field's value, or undefined when the field is absent. Large numbers lose digits, so use `raw` for fields that may
+   * contain them.
+   */
   value(name: string): JsonValue | undefined {
     const at = find(this.text, this.members, name);
     return at < 0 ? undefined : valueAt(this.text, this.members, at);
@@ -99,7 +102,7 @@ function valueAt(text: string, members: Members, at: number): JsonValue {
   return JSON.parse(rawAt(text, members, at)) as JsonValue;
 }
 
-/** Reads one payload; see the head of this file. */
+/** Reads one payload into an envelope, or returns the fault that ends the connection. */
 export function readEnvelope(payload: Uint8Array, limits: JsonLimits = JSON_LIMITS): EnvelopeResult {
   const members: number[] = [];
   try {
@@ -151,7 +154,7 @@ function toCharacters(bytes: Uint8Array, indices: number[]): void {
     const index = indices[n] ?? 0;
     for (const end = index < 0 ? ~index : index; at < end; at += 1) {
       const byte = bytes[at] ?? 0;
-      // Not a byte that continues a character; four bytes make two units.
+      // Continuation bytes do not count, and a character of four bytes takes two UTF-16 units.
       if ((byte & 0xc0) !== 0x80) characters += byte >= 0xf0 ? 2 : 1;
     }
     indices[n] = index < 0 ? ~characters : characters;

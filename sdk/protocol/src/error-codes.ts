@@ -1,6 +1,6 @@
 /**
- * The closed table of error codes on the local wire. A row says who caused the error, whether the same request may
- * succeed later, and whether the connection ends. Programs decide by the code; the text is for people.
+ * Lists every error code of the local protocol. A row says who caused the error, whether the same request may succeed
+ * later, and whether the connection ends. Programs decide by the code; the text is for people.
  */
 
 /**
@@ -14,7 +14,7 @@ export interface ErrorRow {
   readonly fault: Fault;
   /** The same request may succeed if it is sent again later. */
   readonly retryable: boolean;
-  /** The connection is closed after it; it then has no `request_id`. */
+  /** The broker closes the connection after this error, which then has no `request_id`. */
   readonly fatal: boolean;
   /** Only sent on a `reelhost.1` connection. */
   readonly extension: boolean;

@@ -1,4 +1,4 @@
-/** The requests that only exist on a `reelhost.1` connection. */
+/** Reads the requests that exist only on a `reelhost.1` connection. */
 import { type Envelope, isBoundedText } from './envelope.js';
 import { readHoldRequest } from './hold-requests.js';
 import { isJobId } from './job-ids.js';
@@ -23,7 +23,7 @@ import { INSPECTABLE, type Inspect, type ProgressReport, SESSION_ID } from './re
 import { accept, type RequestResult, refuse, reportIds } from './request-result.js';
 import { readRunSchedule } from './schedule-reader.js';
 
-/** Reads an extension request; the caller has seen that its type is one. */
+/** Reads an extension request. The caller must have checked that the envelope's type is one of them. */
 export function readExtensionRequest(envelope: Envelope, limits: RequestLimits = REQUEST_LIMITS): RequestResult {
   const request_id = envelope.requestId;
   switch (
@@ -163,7 +163,7 @@ function readCloseSession(envelope: Envelope, { sessionGraceMs, maxSessionGraceM
     return refuse('invalid_session', `grace_ms must be a whole number in 0..${maxSessionGraceMs}`);
   }
   const reason = envelope.value('reason');
-  // Releases before 0.4.0 ignore this member, so no value of it is an error.
+  // Releases before 0.4.0 ignore `reason`, so an invalid value is dropped instead of refused.
   const kept = isBoundedText(reason, MAX_CLOSE_REASON_BYTES) && { reason };
   return accept({ type: 'close_session', request_id: envelope.requestId, session_id, grace_ms, ...kept });
 }
@@ -191,7 +191,7 @@ function readProgressRequest(envelope: Envelope): RequestResult {
   return accept({ type: 'progress', request_id: envelope.requestId, ...ids, progress });
 }
 
-/** Reads a progress object. Returns a sentence if it is wrong. */
+/** Reads a progress object. Returns an error message if it is invalid. */
 export function readProgress(value: JsonValue | undefined): ProgressReport | string {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return 'progress must be an object';
   const stage = value['stage'];
@@ -229,14 +229,14 @@ function readInspect(envelope: Envelope): RequestResult {
     what,
     limit,
   };
-  for (const [name, most] of [
+  for (const [name, maxBytes] of [
     ['id', MAX_ID_BYTES],
     ['cursor', MAX_CURSOR_BYTES],
     ['state', MAX_ID_BYTES],
   ] as const) {
     const text = envelope.value(name) ?? null;
     if (text === null) continue;
-    if (!isBoundedText(text, most)) return refuse('invalid_inspect', `${name} must have 1 to ${most} bytes`);
+    if (!isBoundedText(text, maxBytes)) return refuse('invalid_inspect', `${name} must have 1 to ${maxBytes} bytes`);
     request[name] = text;
   }
   const tasks = envelope.value('tasks') ?? null;

@@ -139,7 +139,7 @@ describe('a frame reader', () => {
     expect(take(raised)).toEqual([large]);
   });
 
-  it('gives up on a caller that reads on without taking frames', () => {
+  it('fails if its caller keeps pushing bytes without taking frames', () => {
     const reader = new FrameReader(256);
     for (let count = 0; count < 200; count += 1) reader.push(encodeFrame('{"a":1}'));
     expect(reader.fault?.code).toBe('buffer_limit');

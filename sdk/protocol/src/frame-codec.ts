@@ -1,10 +1,10 @@
 /**
- * Frames: four bytes of unsigned big-endian length, then that many bytes of payload.
+ * Reads and writes frames. A frame is a 4-byte unsigned big-endian length, followed by that many bytes of payload.
  *
- * Push a chunk into `FrameReader`, then take frames until it returns undefined. So the caller can change the limit
- * between two frames of a chunk (after `hello`), and good frames before a bad one still count. It never allocates
- * memory for an announced length: it holds at most twice the received bytes. It refuses a length over the limit as soon
- * as the header is read.
+ * Push a chunk into `FrameReader`, then call `next` until it returns undefined. This lets the caller change the limit
+ * between two frames of a chunk (after `hello`), and receive the valid frames that precede an invalid one. The reader
+ * never allocates memory for an announced length, and holds at most twice the received bytes. It refuses a length over
+ * the limit as soon as it has read the header.
  */
 import { MAX_FRAME_BYTES, maxBufferedBytes } from './limits.js';
 import { type ProtocolFault, protocolFault } from './protocol-faults.js';
@@ -17,7 +17,7 @@ export class FrameReader {
   /** Set when the stream cannot be read any more. */
   fault: ProtocolFault | undefined;
   #maxFrameBytes: number;
-  // Unread bytes are #bytes[#from .. #to]; #owned says that the memory is ours and has room to grow.
+  // The unread bytes are #bytes[#from .. #to]. #owned means that this reader allocated the buffer and may append to it.
   #bytes: Buffer = EMPTY;
   #from = 0;
   #to = 0;
@@ -109,9 +109,9 @@ export function encodeFrame(text: string): Buffer {
   return encodeFrames([text]);
 }
 
-/** Room for a header between texts. */
+/** Reserves the space for a header before each text. */
 const GAP = '\0'.repeat(HEADER_BYTES);
-/** Up to this length texts are joined and written at once. */
+/** Up to this total length, the texts are joined and encoded in one call. */
 const JOINED_CHARACTERS = 262_144;
 
 /** Several message texts as frames in one buffer, so that one write sends them all. */

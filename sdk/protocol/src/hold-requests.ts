@@ -1,4 +1,7 @@
-/** Reads `hold` and `release`: resources for a client's own work. docs/reference/local-protocol.md, Sharing a host. */
+/**
+ * Reads `hold` and `release`, with which a client reserves resources for its own work. See "Sharing a host" in
+ * docs/reference/local-protocol.md.
+ */
 import { type Envelope, isBoundedText } from './envelope.js';
 import { isCount, type ResourceUnits, readUses, unitsFault } from './host-policy.js';
 import { MAX_HOLD_WAITERS, MAX_ID_BYTES, MAX_JOB_TIMEOUT_MS } from './limits.js';

@@ -1,4 +1,4 @@
-/** The owner's rules for sharing a host: the file behind the broker's `--policy`, and the `uses` of a job. */
+/** Declares and validates the owner's rules for sharing a host: the broker's `--policy` file, and a job's `uses`. */
 import { isBoundedText } from './envelope.js';
 import {
   MAX_KEY_BYTES,
@@ -13,69 +13,84 @@ import {
 /** The shape of a resource name. */
 export const RESOURCE_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 
-/** Units by resource name. */
+/** The number of units, by resource name. */
 export type ResourceCounts = Readonly<Record<string, number>>;
 
 /** Names of units by resource name. */
 export type ResourceUnits = Readonly<Record<string, readonly string[]>>;
 
-/** Programs get several units joined by commas, and may get one as an argument. */
+/**
+ * A unit's name has no comma, because programs receive several units joined by commas. It has no leading dash, because
+ * a program may receive it as an argument.
+ */
 const UNIT_NAME = /^(?![- ])[^,\p{Cc}\p{Cs}]{1,128}(?<! )$/u;
 
 const CPU_PRIORITIES = ['normal', 'low', 'lowest'] as const;
 
-/** Undefined for any other value. */
+/** Returns the value if it is a known CPU priority, and otherwise undefined. */
 export function readCpuPriority(value: unknown): TaskPolicy['cpu_priority'] {
   return CPU_PRIORITIES.find((known) => known === value);
 }
 
 /** Rules for every job of a task. */
 export interface TaskPolicy {
-  /** A list takes one unit for each entry. */
+  /** The resources that each job holds. In the list form, each entry takes one unit. */
   readonly uses?: readonly string[] | ResourceCounts | undefined;
   /** Each job needs the whole host. */
   readonly exclusive?: boolean | undefined;
   /** Jobs start even while the host is paused or outside its hours. */
   readonly ignore_pause?: boolean | undefined;
-  /** The broker only passes it on to the steps of each job. */
+  /** The CPU priority of the jobs. The broker does not apply it, and only passes it on to the steps of each job. */
   readonly cpu_priority?: 'normal' | 'low' | 'lowest' | undefined;
 }
 
 /** Rules for every job that an executor runs. */
 export interface ExecutorPolicy extends TaskPolicy {
-  /** A socket beside the broker's main one. Whoever connects there is this executor. */
+  /** The path of an additional broker socket. A peer that connects there counts as this executor. */
   readonly socket?: string | undefined;
-  /** That socket has mode 0600, also if the broker's is shared. `auto`: only if the broker cannot look up users. */
+  /**
+   * Gives `socket` mode 0600, even if the main socket is shared. `auto` does so only if the broker cannot look up
+   * users.
+   */
   readonly private_socket?: boolean | 'auto' | undefined;
-  /** Overrides `max_silence_ms` of its `hello`. */
+  /** Overrides `max_silence_ms` of the executor's `hello`. */
   readonly max_silence_ms?: number | undefined;
   /** Caps the timeout of each job. */
   readonly timeout_ms?: number | undefined;
   /** With `timeout_ms`: work that still runs this long after its job's timeout is overdue. */
   readonly stop_ms?: number | undefined;
-  /** Lowers `max_concurrency` of its `hello`. */
+  /** Lowers `max_concurrency` of the executor's `hello`. */
   readonly max_concurrency?: number | undefined;
-  /** It is being stopped: it gets no job outside sessions, and interruptions do not count. */
+  /** The executor is being stopped. It receives no job outside sessions, and its interruptions are not counted. */
   readonly draining?: boolean | undefined;
-  /** After this long without work it goes on standby: the supervisor stops it, and starts it for the next job. */
+  /** The idle time after which the executor goes on standby: the supervisor stops it until its next job. */
   readonly idle_stop_ms?: number | undefined;
-  /** It is on standby from the broker's start, with these tasks. */
+  /** The executor is on standby from the broker's start, with these tasks. */
   readonly standby_tasks?: readonly string[] | undefined;
-  /** Subscribers of the registry, such as a bridge, do not keep it from standby. A new session of its tasks starts it. */
+  /**
+   * The executor goes on standby even while a client, such as a bridge, watches the registry. A new session of one of
+   * its tasks starts it.
+   */
   readonly standby_when_watched?: boolean | undefined;
-  /** It flushes what the steps of its ops write into the session. The broker only passes this on to those steps. */
+  /**
+   * The executor flushes what the steps of its ops write into the session. The broker only passes this on to those
+   * steps.
+   */
   readonly flushes_steps?: boolean | undefined;
-  /** Its supervisor brings it back, so the ops that it has listed last wait for it while it is away. */
+  /** The supervisor restarts the executor, so the ops that it last listed wait for it while it is disconnected. */
   readonly keeps_ops?: boolean | undefined;
-  /** Its process holds `uses` for its whole life. With a new id the broker forgets its tasks, and starts it once. */
+  /**
+   * Marks a resident executor, whose process holds `uses` for its whole life. When this id changes, the broker forgets
+   * the executor's tasks and starts it once.
+   */
   readonly resident_id?: string | undefined;
-  /** Names the process of a resident executor that runs or could start now. Its hold ends when this changes. */
+  /** Identifies the current or next process of a resident executor. That process's hold ends when this id changes. */
   readonly start_id?: string | undefined;
-  /** For this long after a resident executor has loaded, its jobs pass waiting work of equal priority. */
+  /** For this long after a resident executor has loaded, its jobs overtake waiting work of equal priority. */
   readonly turn_ms?: number | undefined;
 }
 
-/** How long an executor may take from its start to its first task. It may be loading a model. */
+/** How long an executor may take from its start until it registers a task. It may have to load a model first. */
 export const LOAD_WITHIN_MS = 300_000;
 
 /** The runtime id with which the supervisor watches the registry. By default any other subscriber keeps executors running. */
@@ -86,12 +101,14 @@ export interface HostPolicy {
   readonly resources?: ResourceCounts | undefined;
   /** Further resources, whose units have names. A job learns which of them it holds. */
   readonly units?: ResourceUnits | undefined;
-  /** `retries`: those of each job that names none. */
+  /** The rules by task key. `retries` is the default for jobs that specify none. */
   readonly tasks?: Readonly<Record<string, TaskPolicy & { readonly retries?: number | undefined }>> | undefined;
   readonly executors?: Readonly<Record<string, ExecutorPolicy>> | undefined;
   /** Drains all executors. */
   readonly draining?: boolean | undefined;
-  /** Even a passive wait starts the jobs that the waiting job has submitted itself. */
+  /**
+   * Lets a client's `passive_wait` start the jobs that the waiting job has submitted itself, as `stop --drain` needs.
+   */
   readonly starts_own_jobs?: boolean | undefined;
 }
 
@@ -116,7 +133,7 @@ function readCounts(entries: readonly (readonly [unknown, unknown])[]): Resource
   return Object.fromEntries([...counts].sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-/** Reads either form of `uses`, so that equal requests have equal JSON. Returns a sentence if it is wrong. */
+/** Normalises either form of `uses`, so that equal requests have equal JSON. Returns an error message if invalid. */
 export function readUses(value: unknown): ResourceCounts | string {
   if (typeof value !== 'object' || value === null) return 'uses must be a list of resource names, or counts by name';
   const entries = Array.isArray(value) ? value.map((name) => [name, 1] as const) : Object.entries(value);
@@ -134,7 +151,7 @@ export function usesFault(uses: ResourceCounts, resources: ResourceCounts): stri
   return undefined;
 }
 
-/** Why a value is no list of unit names, or undefined. The message continues a sentence that starts with the resource. */
+/** Returns why a value is not a valid list of unit names, or undefined. The message follows the resource's name. */
 export function unitsFault(units: unknown): string | undefined {
   if (!Array.isArray(units) || units.length === 0 || units.length > MAX_NAMED_UNITS)
     return `must list 1 to ${MAX_NAMED_UNITS} units, such as ["0", "1"]`;
@@ -187,7 +204,7 @@ const KEYS = {
   ],
 };
 
-/** Checks a parsed policy file. Returns a sentence if it is wrong. */
+/** Checks a parsed policy file. Returns an error message if it is invalid. */
 export function readPolicy(value: unknown): HostPolicy | string {
   if (!isTable(value)) return 'the policy must be an object';
   const { resources: given = {}, units = {}, tasks = {}, executors = {}, ...rest } = value;

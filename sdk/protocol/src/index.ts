@@ -1,4 +1,4 @@
-/** The public surface of @reelhost/protocol, listed by hand. */
+/** Exports the public API of @reelhost/protocol. The list is maintained by hand. */
 export type {
   BrokerMessage,
   CancelExecution,

@@ -1,7 +1,7 @@
 /**
- * The replies of `inspect`. Each shape is both the type that the broker writes and a reader that never throws: a missing
- * or mistyped member becomes empty, and unknown members stay. zod would take longer to load than `reelhost status` runs.
- * Times are UTC milliseconds.
+ * Declares and reads the replies of `inspect`. Each shape is both the type that the broker writes and a reader that
+ * never throws: a missing or mistyped member becomes empty, and unknown members stay. The readers do not use zod,
+ * because it would take longer to load than `reelhost status` runs. Times are UTC milliseconds.
  */
 
 /** Why a job has not started. */
@@ -19,13 +19,13 @@ export interface WaitingView {
     | 'resource'
     | 'host'
     | 'broker';
-  /** For people. It continues "waits for". */
+  /** The reason for people to read. It completes the phrase "waits for". */
   readonly message: string;
   readonly until?: number;
-  /** The jobs in its way, at most ten. */
+  /** The ids of at most ten jobs that block this job. */
   readonly jobs?: readonly string[];
   readonly resources?: readonly string[];
-  /** Why it cannot start while the asking client's own job waits for it. */
+  /** Why the job cannot start while the requesting client's own job waits for it. */
   readonly endless?: string;
 }
 
@@ -60,7 +60,7 @@ type OptionalMembers<B extends Record<string, Reader<unknown>>> = {
   readonly [K in keyof B]?: Members<B>[K] | undefined;
 };
 
-/** `optional` has the members that are left out at times, or that older brokers lack. */
+/** Builds the reader of an object. `optional` has the members that are sometimes absent, or that older brokers lack. */
 function object<
   A extends Record<string, Reader<unknown>>,
   B extends Record<string, Reader<unknown>> = Record<never, never>,
@@ -77,7 +77,7 @@ const [maybeText, maybeNumber] = [orNull(text), orNull(number)];
 const claim = {
   job_id: text,
   task: text,
-  /** How many units it holds or waits for. */
+  /** How many units the job holds or waits for. */
   count: number,
 };
 const holder = object(
@@ -86,13 +86,13 @@ const holder = object(
     executor: text,
     /** The executor's process. Null if it is unknown. */
     pid: maybeNumber,
-    /** Unix milliseconds. */
+    /** When the hold began, in Unix milliseconds. */
     since: number,
-    /** Its job has ended, but the work may still run. */
+    /** The holder's job has ended, but its work may still run. */
     stopping: flag,
   },
   {
-    /** The names of the units that it holds. */
+    /** The names of the held units. */
     units: list(text),
     /** Set if the holder is a resident executor: `loading`, `loaded` or `unloading`. Its `job_id` is empty. */
     resident: text,
@@ -100,9 +100,9 @@ const holder = object(
 );
 const demand = {
   holders: list(holder),
-  /** How many wait for it in all. */
+  /** The total number of waiters. */
   waiting: number,
-  /** The first ten in the queue. */
+  /** The first ten waiters in the queue. */
   waiters: list(object({ ...claim, priority: number })),
 };
 const resource = object(
@@ -115,14 +115,14 @@ const resource = object(
     ...demand,
   },
   {
-    /** The names of its units, if they have names. */
+    /** The names of the resource's units, if they have names. */
     units: list(text),
   },
 );
 const load = object(
   { executor: text, start_id: text, state: text, units: record(list(text)) },
   {
-    /** For `overdue`: how long it was allowed to load. */
+    /** In the state `overdue`: how long the executor was allowed to load. */
     limit_ms: number,
   },
 );
@@ -135,7 +135,7 @@ const stats = object(
       /** Grows with each start of a broker on this journal. */
       generation: any,
       uptime_ms: number,
-      /** `full` survives a power cut, `normal` a crash. */
+      /** With `full` the journal survives a power cut, and with `normal` only a crash. */
       durability: text,
       connections: number,
       /** The number of executors, including those on standby. */
@@ -180,19 +180,22 @@ const stats = object(
     waiting_parts: number,
     /** Queued jobs that start even during a pause or a stop, for a running job. Absent if there are none. */
     needed_jobs: number,
-    /** The same for `stop --drain`, which also starts a script's own batch. Absent if there are none. */
+    /**
+     * Like `needed_jobs`, but for `stop --drain`, which also starts the jobs that a script has submitted itself. Absent
+     * if there are none.
+     */
     needed_by_drain: number,
-    /** The share of steps in `journal.jobs` and `counters`. */
+    /** How much of `journal.jobs` and `counters` is due to steps. */
     steps: object({ jobs: record(number), counters: record(number) }),
     /** Work that should have stopped, and is overdue or blocks other jobs. Absent if there is none. */
     stuck_work: list(
       object({
         ...{ job_id: text, execution_id: text, task: text, executor: text },
-        /** Its job has ended, or has gone on to another attempt. */
+        /** The work's job has ended, or has gone on to another attempt. */
         detached: flag,
-        /** It has outlasted its timeout and `stop_sec`, on an executor with `timeout_sec`. */
+        /** The work has outlasted its timeout and `stop_sec`, on an executor with `timeout_sec`. */
         overdue: flag,
-        /** It has been stopping for a minute, and jobs wait behind it. */
+        /** The work has been stopping for a minute, and jobs wait behind it. */
         blocking: flag,
       }),
     ),
@@ -202,7 +205,7 @@ const stats = object(
         job_id: text,
         task: text,
         executor: text,
-        /** It would run again after a graceful interruption. */
+        /** The job would run again after a graceful interruption. */
         repeatable: flag,
         /** `starting` from standby, `away` while its executor may resume it, or `stopping` after a cancel or timeout. */
         reason: text,
@@ -290,7 +293,7 @@ const schedule = object(
   },
 );
 
-/** By `what`. Of a session, only the id is read. */
+/** The reader for each value of `what`. The reader of sessions checks only their ids. */
 export const INSPECT_READERS = {
   ...{ stats, resources, job, jobs: list(job), runtimes: list(runtime), schedules: list(schedule) },
   sessions: list(object({ session_id: text })),
@@ -306,7 +309,7 @@ export type RuntimeView = InspectReplies['runtimes'][number];
 export type ScheduleView = InspectReplies['schedules'][number];
 /** `data` of `inspect` `resources`. */
 export type ResourcesView = InspectReplies['resources'];
-/** Who has something, and who wants it. `waiters` are the first ten, in order. */
+/** The holders and waiters of a resource or of the whole host. `waiters` lists the first ten, in order. */
 export type DemandView = ResourcesView['host'];
 /**
  * An execution that holds a resource or the whole host. `executor` is the name in the policy, or else the runtime id.

@@ -1,4 +1,4 @@
-/** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
+/** Exports what only reelhost's own packages may use. The compatibility promise excludes this entry. */
 export { awakeClock } from './awake-clock.js';
 export type { DependencyView, EndedJobs } from './broker-messages.js';
 export { isOlderThan } from './broker-version.js';

@@ -1,8 +1,9 @@
 /**
- * Computed job ids: a repeated request names the same job. Each is the first 16 bytes of a SHA-256, in lower-case hex.
+ * Derives job ids, so that a repeated request names the same job. Each id is the first 16 bytes of a SHA-256 hash, in
+ * lower-case hex.
  */
 
-/** Loaded on first use: it is slow to load, and a client that only reads never needs it. */
+/** node:crypto is loaded on first use, because it loads slowly and a read-only client never needs it. */
 let crypto: typeof import('node:crypto') | undefined;
 
 const ALL_ZERO = '0'.repeat(32);
@@ -30,7 +31,7 @@ export function isJobId(value: unknown): value is string {
 
 const PARTS = 'part-of:';
 
-/** The queue for the parts of a job. They wait at its place, so begun work ends before later work begins. */
+/** The queue for a job's parts. They wait at that job's queue position, so that started work ends before later work. */
 export function partsQueue(jobId: string): string {
   return `${PARTS}${jobId}`;
 }

@@ -1,30 +1,33 @@
 /**
- * The names and labels by which reelhost's own clients are told apart. The broker's core and the CLI ask here, and name
- * no client themselves. docs/reference/local-protocol.md, Reserved names.
+ * Identifies reelhost's own clients and their jobs by their names and labels. The broker's core and the CLI use this
+ * file, so that they name no client themselves. See "Reserved names" in docs/reference/local-protocol.md.
  */
 import { hasCommandOrder } from './order-ids.js';
 
 /** The task of `reelhost run`. It is not of the form `reelbolt.<job type>.v1`, so no bridge enqueues it. */
 export const LOCAL_RUN_TASK = 'reelhost.run.v1';
 /**
- * Checks a benchmark against this host and caches its image. It needs no resource and may be repeated. It is a task of
- * its own because a pull token can expire while the benchmark waits for the host.
+ * The task that checks a benchmark against this host and caches its image. It needs no resource and may be repeated. It
+ * is a task of its own because a pull token can expire while the benchmark waits for the host.
  */
 export const PREPARE_TASK = 'reelhost.benchmark.prepare.v1';
-/** Runs the iterations, after preparing if necessary. Enqueue it for the whole host, without retries. */
+/**
+ * The task that runs a benchmark's iterations, after preparing it if necessary. Enqueue it as an exclusive job without
+ * retries.
+ */
 export const BENCHMARK_TASK = 'reelhost.benchmark.run.v1';
 
-/** The op `task.ocr` runs the offered task `ocr`. */
+/** The prefix of the ops that run offered tasks. For example, the op `task.ocr` runs the task `ocr`. */
 export const TASK_OP_PREFIX = 'task.';
 /** A task without jobs. Its attribute `offers` lists the `OfferState` of each task that the host offers. */
 export const OFFERS_TASK = 'reelhost.offers.v1';
 
 const BENCHER_QUEUE = 'bencher';
 
-/** `schedule` is one that the CLI has declared. The jobs of a program's schedule are that program's. */
+/** Who submitted a job. `schedule` means a schedule of the CLI. A program's schedule counts as that program. */
 export type Submitter = 'cli' | 'watch' | 'schedule' | 'bridge' | 'program';
 
-/** Who a connection is, by the `software` of its `hello`. It grants no rights. */
+/** Identifies a client by the `software` of its `hello`. The result grants no rights. */
 export function submitterOf(software: string | null): Submitter {
   if (software === null) return 'program';
   if (software === 'reelhost watch') return 'watch';
@@ -38,12 +41,12 @@ export function scheduleSubmitterOf(software: string | null): Submitter {
   return declarer === 'cli' ? 'schedule' : declarer;
 }
 
-/** For a job without a recorded submitter. Before 0.5.0 an order or a `cwd` made a job the CLI's. */
+/** Infers the submitter of a job that has none recorded. Before 0.5.0, an order or a `cwd` marked the CLI's jobs. */
 export function assumedSubmitter(jobId: string, task: string, cwd: string | null): Submitter {
   return hasCommandOrder(jobId) || task === LOCAL_RUN_TASK || cwd !== null ? 'cli' : 'program';
 }
 
-/** Anybody may use a queue of that name for other tasks. */
+/** Whether a job is a Bencher runner's. The task is checked too, because any client may use the queue's name. */
 export function isBencherJob(task: string, queue: string): boolean {
   return queue === BENCHER_QUEUE && (task === BENCHMARK_TASK || task === PREPARE_TASK);
 }
@@ -58,12 +61,15 @@ export function leavesSourcesUnchanged(labels: Readonly<Record<string, unknown>>
   return labels['remote'] === 'gateway';
 }
 
-/** The Remotion executor keeps its task without a container engine, and gives the reason as an attribute. */
+/**
+ * Whether a task's attributes report a fault. Without a container engine, the Remotion executor keeps its task
+ * registered and gives the reason as an attribute.
+ */
 export function attributesShowFault(attributes: object): boolean {
   return 'containerReason' in attributes;
 }
 
-/** Whether the error of a cancelled job says that nobody cancelled it: it has ended with its parent's attempt. */
+/** Whether the error of a cancelled job says that it only ended because its parent's attempt did. */
 export function isInterruptedStep(
   error: { readonly type?: string; readonly details?: unknown } | null | undefined,
 ): boolean {

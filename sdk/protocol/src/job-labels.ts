@@ -1,6 +1,6 @@
 /**
- * What a submitter says about a job for people to read. Labels do not define the work, so a repeated request may have
- * others. Everything that passes a job on copies them with {@link labelsOf}, and names none of them.
+ * Declares a job's labels, which a submitter sets for people to read. Labels do not define the work, so a repeated
+ * request may have different ones. Code that passes a job on copies them with {@link labelsOf} instead of naming each.
  */
 
 export interface JobLabels {

@@ -1,6 +1,6 @@
 /**
- * Every limit of the local protocol, by name. Sizes are bytes of UTF-8, durations milliseconds.
- * A broker can change the limits in {@link RequestLimits}. All others are part of the language.
+ * Names every limit of the local protocol. Sizes are bytes of UTF-8, durations milliseconds. A broker can change the
+ * limits in {@link RequestLimits}. The protocol fixes all others.
  */
 
 /** Limits of the values inside one frame. `Infinity` means that only the frame's size bounds it. */
@@ -11,7 +11,7 @@ export interface JsonLimits {
   readonly maxValues: number;
   /** Bytes of one object key. */
   readonly maxKeyBytes: number;
-  /** Digits of one integer literal; more cannot be read by every peer. */
+  /** The digits of one integer literal. Some peers cannot read a longer one. */
   readonly maxIntegerDigits: number;
 }
 
@@ -34,7 +34,7 @@ export const MAX_RESULT_BYTES_EXTENSION = 4_194_304 + 65_536;
 export const MAX_ERROR_BYTES_EXTENSION = 65_536;
 /** `failed.error.details` as JSON text. */
 export const MAX_ERROR_DETAILS_BYTES = 16_384;
-/** `failed.error.type`. */
+/** The length of `failed.error.type`. */
 export const MAX_ERROR_TYPE_BYTES = 128;
 /** `args` of one job as JSON text on a Tay v1 connection. */
 export const MAX_ARGS_BYTES = 262_144;
@@ -42,7 +42,7 @@ export const MAX_ARGS_BYTES = 262_144;
 /** `args` of one job as JSON text on a `reelhost.1` connection: 4 MiB and an envelope. */
 export const MAX_ARGS_BYTES_EXTENSION = 4_194_304 + 65_536;
 
-/** request, runtime, submission, declaration, reservation and execution ids. */
+/** The length of request, runtime, submission, declaration, reservation and execution ids. */
 export const MAX_ID_BYTES = 128;
 /** The `type` of a message. */
 export const MAX_TYPE_BYTES = 64;
@@ -52,15 +52,18 @@ export const MAX_KEY_BYTES = 255;
 export const MAX_EXIT_STDERR_BYTES = 4096;
 /** Task keys in one `register_tasks` or `unregister_tasks`. */
 export const MAX_TASKS_PER_MESSAGE = 256;
-/** What an executor may declare in `hello`. */
+/** The largest `max_concurrency` that an executor may declare in `hello`. */
 export const MAX_CONCURRENCY = 65_535;
 /** Requests of one connection that wait for their reply. */
 export const MAX_OUTSTANDING_REQUESTS = 64;
-/** Connections at one socket that every broker serves. */
+/** The number of simultaneous connections to one socket that every broker accepts. */
 export const MAX_CONNECTIONS = 128;
 /** Bytes of a Unix socket path that every supported system accepts. */
 export const MAX_SOCKET_PATH_BYTES = 100;
-/** Ends the path of the private twin of a shared socket. With it the longest path still fits the 103 bytes of macOS. */
+/**
+ * The suffix that turns a shared socket's path into that of the owner's socket. The longest path plus this suffix still
+ * fits the 103 bytes of macOS.
+ */
 export const OWNER_SOCKET_SUFFIX = '.me';
 
 /** `timeout_ms` when a job asks for none. */
@@ -73,18 +76,18 @@ export const MAX_JOB_TIMEOUT_MS_EXTENSION = 3_153_600_000_000;
 export const MAX_RETRIES = 65_534;
 /** The queue of a job that names none. */
 export const DEFAULT_QUEUE = 'default';
-/** A cron expression. */
+/** The length of a cron expression. */
 export const MAX_CRON_BYTES = 256;
 
 /** The highest `priority`. Its negative is the lowest. */
 export const MAX_PRIORITY = 1_000_000;
 /** Job ids in `after`. */
 export const MAX_DEPENDENCIES = 1_024;
-/** The option `cwd`. */
+/** The length of the option `cwd`. */
 export const MAX_CWD_BYTES = 4_096;
-/** The option `step`. */
+/** The length of the option `step`. */
 export const MAX_STEP_NAME_BYTES = 128;
-/** The option `name`. */
+/** The length of the option `name`. */
 export const MAX_JOB_NAME_BYTES = 255;
 /** Entries of `uses`. */
 export const MAX_USED_RESOURCES = 32;
@@ -97,7 +100,7 @@ export const MAX_HOLD_WAITERS = 1_024;
 /** The longest `hello.max_silence_ms`: a day. */
 export const MAX_SILENCE_MS = 86_400_000;
 
-/** `hello.software`. */
+/** The length of `hello.software`. */
 export const MAX_SOFTWARE_BYTES = 128;
 /** Entries of `hello.resume`. */
 export const MAX_RESUME_ENTRIES = 1_024;
@@ -109,15 +112,18 @@ export const MAX_TASK_OPS = 256;
 export const MAX_LABELS_BYTES = 4_096;
 /** Job ids in one `watch`. */
 export const MAX_WATCHED_JOBS = 1_024;
-/** Begins a string of the arguments that stands for a secret. Its name follows. */
+/** The prefix of a string in a job's arguments that stands for a secret. The secret's name follows it. */
 export const SECRET_PREFIX = 'reelhost-secret:';
-/** Entries of `enqueue.secrets`: more than the URLs of one remote message, which may bring back a whole workspace. */
+/**
+ * The entries of `enqueue.secrets`. The limit exceeds the number of URLs in one remote message, which may restore a
+ * whole workspace.
+ */
 export const MAX_SECRETS = 16_384;
 /** All of `enqueue.secrets` together: names and values. */
 export const MAX_SECRETS_BYTES = 4_194_304;
 /** `progress.progress` as JSON text. */
 export const MAX_PROGRESS_BYTES = 4_096;
-/** `close_session.grace_ms` when none is given, and at most. */
+/** `close_session.grace_ms` when none is given. */
 export const DEFAULT_CLOSE_GRACE_MS = 8_000;
 /** The longest `close_session.grace_ms`. */
 export const MAX_CLOSE_GRACE_MS = 20_000;
@@ -127,20 +133,22 @@ export const MAX_CANCEL_WAIT_MS = 20_000;
 export const DEFAULT_INSPECT_LIMIT = 100;
 /** The largest `inspect.limit`. */
 export const MAX_INSPECT_LIMIT = 500;
-/** An inspection cursor. */
+/** The length of a cursor of `inspect`. */
 export const MAX_CURSOR_BYTES = 512;
 
-/** How the values of a Tay v1 frame are bounded. Tay itself stops at 32 levels, its own client sends 33. */
+/** The value limits of a Tay v1 frame. Tay's engine accepts only 32 levels, but its own client sends 33. */
 export const JSON_LIMITS: JsonLimits = { maxDepth: 33, maxValues: 10_000, maxKeyBytes: 4_096, maxIntegerDigits: 4_300 };
-/** How the values of a `reelhost.1` frame are bounded: their number only by the frame's size. */
+/** The value limits of a `reelhost.1` frame. Only the frame's size limits the number of values. */
 export const JSON_LIMITS_EXTENSION: JsonLimits = { ...JSON_LIMITS, maxValues: Number.POSITIVE_INFINITY };
 
-/** How one value inside a Tay v1 message is bounded: a level less, and room for the fields around it. */
+/** The limits of one value inside a Tay v1 message. They leave one level and ten values for the message itself. */
 export const VALUE_LIMITS: JsonLimits = { ...JSON_LIMITS, maxDepth: 32, maxValues: 9_990 };
 /** The same on a `reelhost.1` connection. */
 export const VALUE_LIMITS_EXTENSION: JsonLimits = { ...JSON_LIMITS_EXTENSION, maxDepth: 32 };
 
-/** Tay's own engine reads a level less than our broker, and ends the connection for a frame beyond these. */
+/**
+ * The limits of Tay's engine, which accepts one level less than our broker and disconnects a peer that exceeds them.
+ */
 export const TAY_JSON_LIMITS: JsonLimits = { ...JSON_LIMITS, maxDepth: 32 };
 export const TAY_VALUE_LIMITS: JsonLimits = { ...VALUE_LIMITS, maxDepth: 31 };
 

@@ -1,9 +1,9 @@
 /**
- * The id of a job says whether it has a command order in the state directory. So no other job pays for a look at the
- * disk, and an executor can tell a lost order from none. The mark grants nothing: only the file does.
+ * Marks the ids of jobs that have a command order in the state directory. Other jobs then need no disk access, and an
+ * executor can distinguish a lost order from a job that never had one. The marker grants nothing without the file.
  */
 
-/** Ends the id. The 80 bits before it are random. */
+/** The suffix that marks a job id. The 80 bits before it are random. */
 export const ORDER_MARK = '0de50de50de5';
 
 export function hasCommandOrder(jobId: string): boolean {
@@ -15,7 +15,10 @@ export function withOrderMark(jobId: string): string {
   return jobId.slice(ORDER_MARK.length) + ORDER_MARK;
 }
 
-/** Begins the id of a schedule's order, which each firing copies. It is no job id, so nobody can enqueue it. */
+/**
+ * The prefix of the id of a schedule's order, which each firing copies. Such an id is not a valid job id, so nobody can
+ * enqueue it.
+ */
 export const SCHEDULE_ORDER_PREFIX = 'schedule-';
 
 /** The arguments of a schedule that runs a command. */

@@ -1,7 +1,7 @@
 /**
- * The one rule for sockets, folders, lock files and configuration files: they belong to this user or to root, and other
- * users cannot write there. Every process of a host checks it first. docs/reference/local-protocol.md states the rule for other
- * languages.
+ * Decides whether a socket, folder, lock file or configuration file can be trusted. It must belong to this user or to
+ * root, and other users must not be able to write to it. Every process of a host checks this first.
+ * docs/reference/local-protocol.md states the rule for other languages.
  */
 import { shellWord } from './shell-words.js';
 
@@ -33,12 +33,12 @@ function isOpenToOthers({ uid, gid, mode }: Owned): boolean {
   return (mode & 0o002) !== 0 || ((mode & 0o020) !== 0 && gid !== uid);
 }
 
-/** Null for an entry that can be trusted; otherwise a sentence with its owner, its mode and the cure. */
+/** Returns null if the entry can be trusted, and otherwise a message with the problem, the mode and a hint. */
 export function ownershipFault(path: string, entry: Owned, own: number = ownUser()): string | null {
   const mode = `mode ${(entry.mode & 0o7777).toString(8).padStart(4, '0')}`;
   if (isForeign(entry, own)) {
-    const cure = own === 0 ? `run this as that user (sudo -u '#${entry.uid}' …)` : 'name a place of your own';
-    return `${path} belongs to user ${entry.uid} (${mode}), and this process runs as user ${own}: ${cure}`;
+    const hint = own === 0 ? `run this as that user (sudo -u '#${entry.uid}' …)` : 'name a place of your own';
+    return `${path} belongs to user ${entry.uid} (${mode}), and this process runs as user ${own}: ${hint}`;
   }
   return isOpenToOthers(entry)
     ? `${path} can be written by other users (${mode}): chmod go-w ${shellWord(path)}`

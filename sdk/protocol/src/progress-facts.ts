@@ -1,6 +1,6 @@
 /**
- * The facts that a progress report carries beside its `detail`, so that no reader depends on that sentence's words.
- * A malformed fact is left out and never refuses the report, because brokers up to 0.8.0 ignore these names.
+ * Reads the structured facts that a progress report carries beside its `detail`, so that no reader has to parse that
+ * text. A malformed fact is dropped and the report is still accepted, because brokers up to 0.8.0 ignore these fields.
  */
 
 /** How fast an encode advances. */
@@ -29,12 +29,12 @@ export interface ReportedFacts {
   readonly outage?: ReportedOutage;
 }
 
-/** Keeps a report within `MAX_PROGRESS_BYTES`. */
+/** The combined length of an outage's `gateway` and `why`. The limit keeps a report within `MAX_PROGRESS_BYTES`. */
 const MAX_OUTAGE_CHARS = 512;
 /** The latest time that a `Date` can hold. */
 const MAX_AMOUNT = 8.64e15;
 
-/** The well-formed facts of a report, and nothing else of it. */
+/** Returns the well-formed facts of a report, without its other fields. */
 export function reportedFacts(report: object): ReportedFacts {
   const { pace, outage } = membersOf(report);
   const { speed, time, eta } = membersOf(pace);

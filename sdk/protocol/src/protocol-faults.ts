@@ -1,7 +1,6 @@
 /**
- * The closed table of faults that end a connection because its bytes cannot be read: wire code, problem and advice.
- * Problem and advice go to the peer as `message` and into the log. They are the first help for the author of an
- * executor.
+ * Lists the faults that end a connection because its bytes cannot be read. Each has an error code, a problem and
+ * advice. The problem and the advice go into the log and to the peer as `message`, to help the author of an executor.
  */
 import type { ErrorCode } from './error-codes.js';
 import { MAX_ID_BYTES, MAX_TYPE_BYTES } from './limits.js';

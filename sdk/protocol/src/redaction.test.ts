@@ -42,7 +42,7 @@ function nested(value: unknown, depth: number): string {
 }
 
 describe('redaction', () => {
-  it('leaves of each shared example what every SDK leaves', () => {
+  it('redacts each shared example exactly as every SDK does', () => {
     for (const { text, without } of SHARED.hidden) expect(redactLine(text)).toBe(without);
   });
 
@@ -82,7 +82,7 @@ describe('redaction', () => {
     );
   });
 
-  it('is the same when it is done twice', () => {
+  it('changes nothing when it is applied a second time', () => {
     for (const [, line] of SECRETS) expect(redactLine(redactLine(line))).toBe(redactLine(line));
   });
 });

@@ -40,7 +40,7 @@ const AUTHORIZATION_DIGEST =
 const AUTHORIZATION = /\b((?:proxy-)?authorization\s*[:=]\s*)(?!\[redacted\])(?:[a-z][\w-]*\s+)?[^\s"'\\,;]+/gi;
 const SCHEME = /\b(bearer|basic)(\s+)(?=[\w.+/=~-]*\d)[\w.+/=~-]{8,}/gi;
 
-/** The line without what must not be seen; the same string when there was nothing. */
+/** Returns the line with its secrets replaced by placeholders, or unchanged if it has none. */
 export function redactLine(text: string): string {
   if (!SUSPICIOUS.test(text)) return text;
   const plain = text
@@ -84,7 +84,7 @@ function redactMembers(text: string): string {
   return from === 0 ? text : out + text.slice(from);
 }
 
-/** Where the object or array ends that began before `start`: the index of its closing bracket. */
+/** Returns the index of the bracket that closes the object or array whose content begins at `start`. */
 function containerEnd(text: string, start: number, slashes: number): number {
   let depth = 1;
   for (let at = start; at < text.length; at += 1) {

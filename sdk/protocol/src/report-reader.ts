@@ -8,12 +8,12 @@ import { type JsonObject, RawJson } from './json/raw.js';
 import { MAX_ERROR_DETAILS_BYTES, MAX_ERROR_TYPE_BYTES, MAX_LEFTOVER_PERIODS } from './limits.js';
 import type { FailureReport, LeftoverPeriod } from './request-messages.js';
 
-/** A failure whose content is good but too long. */
+/** A failure report that is valid but too large. */
 export interface OversizedFailure {
   readonly tooLarge: string;
 }
 
-/** Reads `error`. Returns a sentence if it is unusable. */
+/** Reads `error`. Returns an error message if it is unusable. */
 export function readFailure(envelope: Envelope, extension: boolean): FailureReport | OversizedFailure | string {
   const value = envelope.value('error');
   if (value === null || typeof value !== 'object' || Array.isArray(value)) return 'error must be an object';
@@ -60,12 +60,12 @@ function readDetails(value: JsonObject): RawJson | OversizedFailure | undefined 
     : RawJson.trusted(text);
 }
 
-/** Any value but `true` counts as absent, because a refusal would lose the outcome. */
+/** Reads `working`. Any value but `true` counts as absent, because refusing the report would lose the outcome. */
 export function readWorking(envelope: Envelope, extension: boolean): { readonly working: true } | undefined {
   return extension && envelope.value('working') === true ? { working: true } : undefined;
 }
 
-/** Malformed entries are ignored, because a refusal would lose the result. */
+/** Reads `leftovers`. Malformed entries are ignored, because refusing the report would lose the result. */
 export function readLeftovers(envelope: Envelope): LeftoverPeriod[] | undefined {
   const value = envelope.value('leftovers');
   if (!Array.isArray(value)) return undefined;

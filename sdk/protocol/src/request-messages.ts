@@ -1,6 +1,6 @@
 /**
- * The messages of clients and executors, as they are on the wire. `parseRequest` (request-reader.ts) reads them from
- * envelopes.
+ * Declares the messages of clients and executors, as they are on the wire. `parseRequest` (request-reader.ts) reads
+ * them from envelopes.
  */
 
 import type { ResourceCounts, ResourceUnits } from './host-policy.js';
@@ -34,14 +34,14 @@ export interface Hello extends Base<'hello'> {
   /** 0 for a client, 1..65,535 otherwise. */
   readonly max_concurrency: number;
   readonly extensions?: readonly string[];
-  /** In the peer's own PID namespace. */
+  /** The peer's process id, in its own PID namespace. */
   readonly pid?: number;
-  /** On Linux: the boot id, a slash, and the target of `/proc/self/ns/pid`. */
+  /** Identifies the PID namespace on Linux: the boot id, a slash, and the target of `/proc/self/ns/pid`. */
   readonly pid_namespace?: string;
-  /** Random, and chosen once per process. */
+  /** A random id that the peer chooses once per process. */
   readonly instance_id?: string;
   readonly software?: string;
-  /** Orders that may wait at the executor beyond `max_concurrency`. */
+  /** How many jobs may wait at the executor, in addition to the `max_concurrency` that run. */
   readonly prefetch?: number;
   /** How long the executor may leave pings unanswered while it has a job. */
   readonly max_silence_ms?: number;
@@ -49,9 +49,9 @@ export interface Hello extends Base<'hello'> {
   readonly after_results?: boolean;
   /** The job that has started this client, and so waits for the jobs that the client watches. */
   readonly within_job?: string;
-  /** That wait has a time limit, so it is no part of a deadlock. */
+  /** The wait of `within_job` has a time limit, so it never counts as part of a deadlock. */
   readonly timed_wait?: boolean;
-  /** That wait starts no job during a pause or a stop. */
+  /** The wait of `within_job` does not make a queued job start during a pause or a stop. */
   readonly passive_wait?: boolean;
   /** The running job for which this client enqueues and retries jobs, even if it does not wait. Default: `within_job`. */
   readonly from_job?: string;
@@ -85,18 +85,21 @@ export interface EnqueueOptions extends GivenLabels {
   /** UTC milliseconds; the past means now. */
   readonly run_at?: number;
   readonly retries: number;
-  /** Set if `retries` was given although it is the broker's default. It then overrides those of the task. */
+  /** Set if `retries` was given although it is the broker's default. It then overrides the task's `retries`. */
   readonly explicit_retries?: boolean;
   /** From `timeout` (seconds) or `timeout_ms`. */
   readonly timeout_ms: number;
   readonly queue: string;
-  /** Names a service that the job needs. While one such job finds it down, the others wait. */
+  /** Names a service that the job needs. While one such job finds the service unavailable, the others wait. */
   readonly availability_key?: string;
-  /** Extension: higher runs first. Absent for 0. */
+  /** Extension: a job with a higher priority runs first. Absent if the priority is 0. */
   readonly priority?: number;
   /** Extension: ids of the jobs that must end first, each once. */
   readonly after?: readonly string[];
-  /** Extension: runs only if one of `after` has failed, or whatever their outcome. Absent: only if all have succeeded. */
+  /**
+   * Extension: with `failure` the job runs only if a job of `after` has failed, and with `always` whatever their
+   * outcome. By default it runs only if all have succeeded.
+   */
   readonly run_if?: 'failure' | 'always';
   /** Extension: the resources that the job holds while it runs. */
   readonly uses?: ResourceCounts;
@@ -114,7 +117,7 @@ export interface EnqueueOptions extends GivenLabels {
   readonly fingerprint?: string;
 }
 
-/** Asks for a job. */
+/** The request to enqueue a job. */
 export interface Enqueue extends Base<'enqueue'> {
   readonly task: string;
   /** The text of a JSON object. */
@@ -134,7 +137,7 @@ export interface Schedule extends Base<'schedule'> {
   /** From `every: {seconds|minutes|hours|days}`. */
   readonly every_ms?: number;
   readonly timezone: string;
-  /** Minutes east of UTC, from `timezone`. 0 with `zone`. */
+  /** The offset of `timezone`, in minutes east of UTC. It is 0 if `zone` is set. */
   readonly offset_minutes: number;
   /** Extension: `timezone`, if it is an IANA name. */
   readonly zone?: string;
@@ -142,7 +145,7 @@ export interface Schedule extends Base<'schedule'> {
   readonly catch_up: 'latest' | 'all';
   readonly delay_ms?: number;
   readonly start_at?: number;
-  /** If it replaces a schedule with the same interval or cron times, that one's next firing stays. */
+  /** Keeps the time of the next firing, if this schedule replaces one with the same interval or cron times. */
   readonly keep_times?: boolean;
   readonly declaration_id?: string;
   readonly options: EnqueueOptions;
@@ -154,11 +157,14 @@ export interface ProgressReport extends ReportedFacts {
   /** 0..100; absent when unknown. */
   readonly percent?: number;
   readonly detail?: string;
-  /** The work stands still, so its time limit waits until a report without this. */
+  /** The work is suspended. Its time limit stops counting until a report arrives without this field. */
   readonly held?: boolean;
   /** From now on the job only waits for other jobs, and frees its slot and resources. Repeat it every few seconds. */
   readonly coordinating?: boolean;
-  /** With `coordinating`: it has work of its own, so no whole-host job may start. A new integer for each such period. */
+  /**
+   * With `coordinating`: the job is doing work of its own, so no exclusive job may start. Each such period has a new
+   * integer.
+   */
   readonly busy?: number;
   /** Frames that an encode has written. */
   readonly frame?: number;
@@ -172,7 +178,10 @@ interface ExecutionRef {
 }
 
 interface OutcomeRef extends ExecutionRef {
-  /** Extension: work of the job still runs, and keeps its slot and resources until the report is repeated without this. */
+  /**
+   * Extension: work of the job still runs. It keeps its slot and resources until the report is repeated without this
+   * field.
+   */
   readonly working?: boolean;
 }
 
@@ -182,17 +191,20 @@ export type Started = Base<'started'> & ExecutionRef;
 export type Succeeded = Base<'succeeded'> &
   OutcomeRef & {
     readonly result: RawJson;
-    /** Extension: when processes outlived a program of the job. The broker compares that with the job's steps. */
+    /**
+     * Extension: the periods in which processes outlived a program of the job. The broker compares them with the job's
+     * steps.
+     */
     readonly leftovers?: readonly LeftoverPeriod[];
   };
 
-/** From the exit of a job's program until the processes that it had started were gone, in UTC ms. */
+/** The period from the exit of a job's program until the processes that it had started were gone, in UTC ms. */
 export interface LeftoverPeriod {
   readonly since: number;
   readonly until: number;
-  /** The executor has ended some of them. */
+  /** The executor has killed some of these processes. */
   readonly killed: boolean;
-  /** When it began to end them. Without it, that may have been at any time of the period. */
+  /** When the executor first signalled these processes. If absent, that may have been at any time in the period. */
   readonly signalled?: number;
 }
 
@@ -207,11 +219,11 @@ export interface FailureReport {
   readonly traceback?: string;
   /** Tay's Node client gives the reason of a refusal here. */
   readonly code?: string;
-  /** Extension: default false. */
+  /** Extension: whether the same work may succeed if it is enqueued again. The default is false. */
   readonly retryable?: boolean;
   /** Extension: the job ends now, even with retries left. */
   readonly final?: boolean;
-  /** Extension: an object, at most 16 KiB. */
+  /** Extension: further facts about the failure, as an object of at most 16 KiB. */
   readonly details?: RawJson;
   /** Set by clients that stopped because of `cancel_execution`. */
   readonly cancelled?: boolean;
@@ -243,7 +255,7 @@ export interface Inspect extends Base<'inspect'> {
   readonly state?: string;
   /** Only jobs of these tasks. */
   readonly tasks?: readonly string[];
-  /** The jobs that `with_steps` chooses from. */
+  /** The jobs to check for steps, if `what` is `with_steps`. */
   readonly job_ids?: readonly string[];
   /** Leaves out steps and other parts of jobs. */
   readonly top_level?: boolean;
@@ -294,12 +306,12 @@ export type Request =
   | (Base<'retry'> & { readonly job_id: string })
   | (Base<'set_priority'> & { readonly job_id: string; readonly priority: number })
   | (Base<'remove'> & { readonly job_id: string })
-  /** The same `submission_id` again creates no second job. */
+  /** Repeating the request with the same `submission_id` creates no second job. */
   | (Base<'run_schedule'> & { readonly schedule_id: string; readonly submission_id: string | undefined })
   /** `since`, in UTC ms, adds the jobs that have ended from then on and are still in the broker's memory. */
   | (Base<'watch_ends'> & { readonly since: number | undefined; readonly missed_since?: number | undefined })
   | Base<'reload_policy'>
-  /** Resources for a client's own work. `name` tells waiting jobs who is in their way. */
+  /** Reserves resources for a client's own work. Waiting jobs show `name` as their blocker. */
   | (Base<'hold'> & {
       readonly hold_id: string;
       readonly name: string;
@@ -312,7 +324,7 @@ export type Request =
       readonly pid_namespace: string | undefined;
     })
   | (Base<'release'> & { readonly hold_id: string })
-  /** From a supervisor. `reason` continues "executor NAME". */
+  /** A supervisor's notice that an executor has exited. `reason` completes a sentence that starts "executor NAME". */
   | (Base<'executor_exited'> & { readonly name: string; readonly reason: string; readonly stderr?: string })
   | Inspect;
 

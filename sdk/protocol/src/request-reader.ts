@@ -29,7 +29,7 @@ import { readHello, readRegisterTasks, readTaskKeys } from './session-requests.j
 export interface RequestContext {
   /** Whether this connection uses `reelhost.1`. */
   readonly extension: boolean;
-  /** The broker's limits. Default: those of the language. */
+  /** The broker's limits. Default: those of the protocol. */
   readonly limits?: RequestLimits;
 }
 
@@ -54,7 +54,7 @@ export const EXTENSION_REQUESTS: ReadonlySet<string> = new Set<RequestType>([
   'release',
 ]);
 
-/** Reads one request; see the head of this file. */
+/** Reads and validates one request, or returns the refusal to send in reply. */
 export function parseRequest(envelope: Envelope, context: RequestContext): RequestResult {
   const limits = context.limits ?? (context.extension ? REQUEST_LIMITS_EXTENSION : REQUEST_LIMITS);
   if (limits.maxIdBytes < MAX_ID_BYTES && !isBoundedText(envelope.requestId, limits.maxIdBytes)) {
@@ -167,7 +167,7 @@ function excessText(envelope: Envelope): string {
   return `the values of the frame are over a limit: ${(envelope.excess ?? '').replaceAll('_', ' ')}`;
 }
 
-/** The frame is good, but its values exceed a limit. The request gets an error and has no effect. */
+/** Refuses a well-formed frame whose values exceed a limit. The request gets an error and has no effect. */
 function refuseExcess(envelope: Envelope): RequestResult {
   switch (envelope.type) {
     case 'enqueue':
@@ -253,7 +253,7 @@ function readEnqueue(envelope: Envelope, extension: boolean, limits: RequestLimi
   return accept(request);
 }
 
-/** The last options and their text. Producers often repeat the same ones. */
+/** Caches the last parsed options by their text, because producers often repeat the same options. */
 let lastOptions:
   | {
       readonly text: string;
@@ -268,7 +268,7 @@ function optionsOf(envelope: Envelope, text: string, limits: RequestLimits, exte
   if (lastOptions?.text === text && lastOptions.limits === limits && lastOptions.extension === extension)
     return lastOptions.options;
   const options = readOptions(envelope.value('options'), limits, extension);
-  // A copy: a slice would keep the whole frame.
+  // Copy the text, because a slice of the frame would keep the whole frame in memory.
   if (text.length <= REMEMBERED_OPTIONS)
     lastOptions = { text: Buffer.from(text).toString(), limits, extension, options };
   return options;

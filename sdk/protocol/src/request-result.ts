@@ -1,4 +1,4 @@
-/** The result of reading a request: the request, or the error for the reply. */
+/** Declares and builds the result of reading a request: the request, or the error for the reply. */
 import { type Envelope, isBoundedText } from './envelope.js';
 import type { ErrorCode } from './error-codes.js';
 import { MAX_ID_BYTES } from './limits.js';
@@ -27,8 +27,8 @@ export function refuse(code: ErrorCode, message: string): RequestResult {
 }
 
 /**
- * The ids of a report. They are read even if its content is refused, so that the execution can be settled. Undefined if
- * the ids are wrong.
+ * Reads the ids of a report, or returns undefined if they are invalid. They are read even if the report's content is
+ * refused, so that the execution can be settled.
  */
 export function reportIds(envelope: Envelope): { reservation_id: string; execution_id: string } | undefined {
   const reservation_id = envelope.value('reservation_id');

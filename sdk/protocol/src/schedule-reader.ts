@@ -1,6 +1,6 @@
 /**
- * Reads `schedule` and `schedules`. The shape is decided here; whether the cron expression means anything is decided by
- * whoever computes its firings.
+ * Reads `schedule`, `schedules` and `run_schedule`. Only the length of a cron expression is checked here. The code that
+ * computes the firings checks its syntax.
  */
 import { type OptionsResult, readOptions, secondsToMs } from './enqueue-options.js';
 import { type Envelope, isBoundedText } from './envelope.js';
@@ -35,7 +35,10 @@ export function timezoneOffsetMinutes(timezone: string): number | undefined {
   return (match[1] === '-' ? -1 : 1) * (hours * 60 + minutes);
 }
 
-/** Not IANA names, and several places use each of them. ICU takes BST for Bangladesh and AST for Alaska. */
+/**
+ * Matches abbreviations that ICU accepts as time zones, although they are not IANA names and several regions use each
+ * of them. ICU takes BST for Bangladesh and AST for Alaska.
+ */
 const AMBIGUOUS_ZONE = /^(?:ACT|ART|AST|BET|BST|CNT|CST|ECT|IST|MIT|NET|NST|PLT|PNT|PRT|SST|VST)$/i;
 
 /** Whether a schedule may name this time zone. */
@@ -60,7 +63,7 @@ function readEvery(value: JsonValue): number | undefined {
   return ms >= 1 && ms <= LATEST_MS ? ms : undefined;
 }
 
-/** Options of `enqueue` that would give every firing the same job, and what to use instead. */
+/** The options of `enqueue` that a schedule refuses, each with the explanation for its error message. */
 const NOT_FOR_SCHEDULES = {
   id: 'every firing has a job id of its own; name the schedule by declaration_id',
   submission_id: 'every firing has a job id of its own; name the schedule by declaration_id',

@@ -1,8 +1,8 @@
 /**
- * The order of one op: the `args` of every job that a bridge enqueues for a session executor. docs/reference/local-protocol.md,
- * Behind the gateway.
+ * Reads and writes the order of one op, which is the `args` of every job that a bridge enqueues for a session executor.
+ * See "Behind the gateway" in docs/reference/local-protocol.md.
  *
- * The bridge writes it as text, so that the op's own arguments and the spec of the session arrive byte for byte.
+ * The bridge writes the order as text, so that the op's own arguments and the session's spec arrive byte for byte.
  */
 import { type JsonValue, quote } from './json/raw.js';
 
@@ -30,26 +30,26 @@ export interface SessionOrder {
     readonly id: string | undefined;
     /** Absolute path of the session's directory. */
     readonly dir: string;
-    /** What the job type says of this session. */
+    /** The session's parameters, whose shape depends on the job type. */
     readonly spec: JsonValue;
     /** Largest object the session may publish, in bytes; undefined: no limit. */
     readonly maxOutputBytes: number | undefined;
   };
 }
 
-/** What makes an order. `argsText` and `specText` are the JSON texts of objects. */
+/** The input of {@link writeSessionOrder}. `argsText` and `specText` are the JSON texts of objects. */
 export interface SessionOrderParts {
   readonly op: string;
   readonly argsText: string;
   readonly opId: string;
   readonly jobId: string;
-  /** The op has come from a reelhost gateway. An offered task runs for no other. */
+  /** The op has come from a reelhost gateway. An offered task refuses an op without this flag. */
   readonly ownGateway?: boolean | undefined;
   readonly session: {
     readonly id: string;
     readonly dir: string;
     readonly specText: string;
-    /** Null: no limit. */
+    /** The size of the largest object that the session may publish, or null for no limit. */
     readonly maxOutputBytes: number | null;
     readonly idleTimeoutSec: number;
   };
@@ -64,8 +64,8 @@ export function writeSessionOrder({ op, argsText, opId, jobId, ownGateway, sessi
 }
 
 /**
- * Reads the `args` of a job as an order. Only `op` and `session.dir` must be there. Returns a sentence when it is no
- * order.
+ * Reads the `args` of a job as an order. Only `op` and `session.dir` must be there. Returns an error message if the
+ * value is not an order.
  */
 export function readSessionOrder(value: JsonValue): SessionOrder | string {
   const order = members(value);

@@ -37,13 +37,13 @@ export function readHello(envelope: Envelope, limits: RequestLimits = REQUEST_LI
   if (!isBoundedText(runtime_id, maxIdBytes))
     return invalidHello(`runtime_id must have 1 to ${maxIdBytes} bytes without NUL`);
   const max_concurrency = envelope.value('max_concurrency') ?? 0;
-  const least = mode === 'client' ? 0 : 1;
-  const most = mode === 'client' ? 0 : maxConcurrency;
+  const minimum = mode === 'client' ? 0 : 1;
+  const maximum = mode === 'client' ? 0 : maxConcurrency;
   if (
     typeof max_concurrency !== 'number' ||
     !Number.isInteger(max_concurrency) ||
-    max_concurrency < least ||
-    max_concurrency > most
+    max_concurrency < minimum ||
+    max_concurrency > maximum
   ) {
     return invalidHello(
       mode === 'client' ? 'a client has max_concurrency 0' : `max_concurrency must be in 1..${maxConcurrency}`,
@@ -129,7 +129,7 @@ function readResume(value: JsonValue): ResumeEntry[] | undefined {
   return entries;
 }
 
-/** Reads `tasks`. Returns a sentence if it is wrong. */
+/** Reads `tasks`. Returns an error message if it is invalid. */
 export function readTaskKeys(envelope: Envelope, limits: RequestLimits = REQUEST_LIMITS): string[] | string {
   const { maxTasksPerMessage, maxNameBytes } = limits;
   const tasks = envelope.value('tasks');

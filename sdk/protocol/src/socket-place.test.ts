@@ -94,12 +94,12 @@ describe('the socket path', () => {
     expect(resolveSocketPath(undefined, env, host(['/x', '/y', '/tmp', '/home/ana'], false, owners))).toBe(expected);
   });
 
-  it('names the folder that another user holds when there is no other place', () => {
+  it('names the folder that another user owns when no other path is usable', () => {
     const homeless = { ...host(['/tmp'], false, { '/tmp/tay-1000': 7 }), home: undefined };
     expect(() => resolveSocketPath(undefined, {}, homeless)).toThrow(/another user holds \/tmp\/tay-1000.*--socket/);
   });
 
-  it('says so when there is no place at all', () => {
+  it('reports an error when no path is usable', () => {
     expect(() => resolveSocketPath(undefined, {}, host([]))).toThrow(/--socket/);
   });
 });

@@ -1,10 +1,10 @@
 /**
- * Where the broker's socket is, and whom its folder may belong to. Broker and clients both decide it here: explicit
- * path, `TAY_SOCKET_PATH`, `REELHOST_HOME`, `/run/tay` when it exists, `XDG_RUNTIME_DIR`, `TMPDIR`, `/tmp`. An explicit
- * path that is wrong is an error, never replaced by the next.
+ * Decides the path of the broker's socket, and who may own its folder. The broker and its clients use the first that
+ * applies of: an explicit path, `TAY_SOCKET_PATH`, `REELHOST_HOME`, `/run/tay` if it exists, `XDG_RUNTIME_DIR`,
+ * `TMPDIR` and `/tmp`. An invalid explicit path is an error, and never falls back to the next choice.
  *
- * Another user can take our folder's name in a shared folder first. Then the socket is in the home directory, and stays
- * there while its file exists.
+ * In a shared folder, another user can create a folder with our folder's name first. The socket then falls back to the
+ * home directory, and stays there as long as its file exists.
  */
 import { accessSync, constants, lstatSync, realpathSync, type Stats, statSync } from 'node:fs';
 import { userInfo } from 'node:os';
@@ -12,7 +12,7 @@ import { dirname, normalize, resolve } from 'node:path';
 import { MAX_SOCKET_PATH_BYTES } from './limits.js';
 import { isForeign, type Owned, ownershipFault, ownUser } from './ownership.js';
 
-/** What the decision depends on. */
+/** The facts about the host on which the socket's path depends. */
 export interface SocketPathHost {
   /** @deprecated Not read: the environment is an argument of its own. */
   readonly env?: Environment;
@@ -22,18 +22,18 @@ export interface SocketPathHost {
   isDirectory(path: string): boolean;
   /** Whether this process may create files in a directory. */
   isUsable(path: string): boolean;
-  /** The entry at a path, links not followed. */
+  /** Returns the owner and mode of the entry at a path, without following a link. */
   entry?(path: string): Owned | undefined;
 }
 
 /** Where the socket is or will be. */
 export interface SocketPlace {
   readonly path: string;
-  /** Whether nobody named the path: then the broker makes its folder (0700). */
+  /** True if the path was derived and not given, in which case the broker creates its folder (0700). */
   readonly automatic: boolean;
 }
 
-/** Thrown for a path that cannot be a socket's. */
+/** Thrown for a path that a socket cannot have, or if no usable path exists. */
 export class InvalidSocketPath extends Error {
   override readonly name = 'InvalidSocketPath';
   constructor(
@@ -68,14 +68,14 @@ function homeFolder(env: Environment): string | undefined {
   try {
     return userInfo().homedir;
   } catch {
-    // This user has no entry, as in many containers.
+    // The user database has no entry for this user, as in many containers.
     return env['HOME'];
   }
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Decides the place, whether or not a socket is there. @throws InvalidSocketPath */
+/** Decides the socket's path, whether or not a socket exists there. @throws InvalidSocketPath */
 export function resolveSocket(
   explicit?: string,
   env: Environment = process.env,
@@ -106,10 +106,10 @@ export function resolveSocket(
   const runtime = env['XDG_RUNTIME_DIR'];
   const [own] = runtime !== undefined && isTaken(runtime) ? [] : inFolder(runtime, 'tay');
   if (own !== undefined && !isTaken(dirname(own))) return automatic(own);
-  const [refuge] = inFolder(home, '.tay');
-  if (refuge !== undefined && host.entry(refuge) !== undefined) return automatic(refuge);
+  const [fallback] = inFolder(home, '.tay');
+  if (fallback !== undefined && host.entry(fallback) !== undefined) return automatic(fallback);
   const [first, ...others] = [env['TMPDIR'], '/tmp'].flatMap((base) => inFolder(base, `tay-${host.uid}`));
-  const inOrder = [first, refuge, ...others].filter((path) => path !== undefined);
+  const inOrder = [first, fallback, ...others].filter((path) => path !== undefined);
   const free = inOrder.find((path) => !isTaken(dirname(path)));
   if (free !== undefined) return automatic(free);
   const why = first === undefined ? '' : `, because another user holds ${dirname(first)}`;
@@ -135,7 +135,7 @@ function checked(path: string, source: string): string {
 }
 
 /**
- * Null when other users cannot replace a socket in this folder; otherwise why they can.
+ * Returns null if other users cannot replace a socket in this folder, and otherwise the reason why they can.
  * @throws the error of the file system
  */
 export function socketFolderFault(folder: string): string | null {

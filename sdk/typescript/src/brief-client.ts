@@ -1,10 +1,10 @@
-/** A `BrokerClient` for a command that asks a few questions and ends: it never reconnects and logs nothing. */
+/** Wraps `BrokerClient` for a command that sends a few requests and exits. It never reconnects, and logs nothing. */
 import type { Inspectable, JsonValue } from '@reelhost/protocol';
 import { BrokerClient, type InspectQuery } from './client.js';
 
 export { BrokerError } from './errors.js';
 
-/** Whom to ask, and for how long to wait. */
+/** The broker to connect to, and the timeouts. */
 export interface BriefClientOptions {
   readonly socketPath: string;
   /** Name of the program, for the broker's log. */
@@ -15,7 +15,7 @@ export interface BriefClientOptions {
   readonly requestTimeoutMs: number;
 }
 
-/** The connection. */
+/** A short-lived connection to a broker. */
 export class BriefClient {
   private constructor(private readonly client: BrokerClient) {}
 
@@ -25,7 +25,7 @@ export class BriefClient {
     return new BriefClient(await BrokerClient.connect({ ...options, ...once }));
   }
 
-  /** The folder of all sessions; undefined at a broker that is not ours. */
+  /** The folder that contains all session directories. Undefined if the broker is not reelhost's. */
   get sessionsDir(): string | undefined {
     return this.client.terms.sessionsDir;
   }
@@ -58,7 +58,6 @@ export class BriefClient {
     return this.client.executorExited(name, reason);
   }
 
-  /** Disconnects. */
   close(): void {
     void this.client.close();
   }

@@ -77,7 +77,7 @@ describe.runIf(isRoot)('a broker of another user', () => {
     expect(heard()).toBe('');
   });
 
-  it('is not found at the automatic place: the folder is in the home directory then', async () => {
+  it('is skipped when the path is automatic, which then falls back to the home directory', async () => {
     await listenAsStranger(join(home, 'tay-0', 'tay.sock'));
     for (const [name, value] of Object.entries({ TMPDIR: home, TAY_SOCKET_PATH: '', XDG_RUNTIME_DIR: '' })) {
       vi.stubEnv(name, value);

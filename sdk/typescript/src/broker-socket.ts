@@ -1,6 +1,7 @@
 /**
- * Connects to the broker's socket, if it belongs to this user or to root. The process behind it gives orders and reads
- * arguments. The check and the connection use the same open file, so nobody can exchange the socket in between.
+ * Connects to the broker's socket, if it belongs to this user or to root. The check matters because the process behind
+ * the socket can start jobs and read their arguments. On Linux the check and the connection use the same open file, so
+ * nobody can replace the socket in between.
  */
 import { closeSync, constants, existsSync, fstatSync, lstatSync, openSync, type Stats } from 'node:fs';
 import { connect, type Socket } from 'node:net';
@@ -20,7 +21,7 @@ export function connectToBroker(named: string): Socket {
     const path = ownersPath(lastingPath(named));
     if (!HAS_DESCRIPTOR_PATHS) {
       assertTrusted(path, lstatSync(path));
-      // The folder is closed to others or sticky, so they cannot exchange our socket.
+      // Other users cannot replace the socket after the check, because its folder is sticky or not writable for them.
       return connect({ path });
     }
     const file = openSync(path, O_PATH | constants.O_NOFOLLOW);
@@ -35,7 +36,10 @@ export function connectToBroker(named: string): Socket {
   }
 }
 
-/** A logout removes an executor's socket. The broker also serves it under the same name in `/tmp/tay-<uid>`. */
+/**
+ * Falls back to the persistent path of an executor's socket if a logout has removed the usual one. The broker also
+ * serves that socket under the same name in `/tmp/tay-<uid>`.
+ */
 function lastingPath(path: string): string {
   if (!EXECUTOR_SOCKET.test(path) || existsSync(path)) return path;
   const folder = `/tmp/tay-${ownUser()}`;
@@ -43,11 +47,16 @@ function lastingPath(path: string): string {
   return existsSync(lasting) && lstatSync(folder).uid === ownUser() ? lasting : path;
 }
 
-/** The broker knows its owner by the private twin of a shared socket. It makes the twin first, so that is checked last. */
+/**
+ * Returns the path of the owner's socket if `path` is shared and this user is the owner, because the broker recognises
+ * its owner there. The broker creates the owner's socket first, so this function checks it last.
+ */
 function ownersPath(path: string): string {
   if ((lstatSync(path).mode & 0o022) === 0) return path;
-  const twin = lstatSync(path + OWNER_SOCKET_SUFFIX, { throwIfNoEntry: false });
-  return twin?.isSocket() === true && twin.uid === process.geteuid?.() ? path + OWNER_SOCKET_SUFFIX : path;
+  const ownerSocket = lstatSync(path + OWNER_SOCKET_SUFFIX, { throwIfNoEntry: false });
+  return ownerSocket?.isSocket() === true && ownerSocket.uid === process.geteuid?.()
+    ? path + OWNER_SOCKET_SUFFIX
+    : path;
 }
 
 function assertTrusted(path: string, socket: Stats): void {
@@ -55,7 +64,7 @@ function assertTrusted(path: string, socket: Stats): void {
   if (fault !== null) throw new BrokerError('socket_forbidden', fault);
 }
 
-/** What an error of the socket means: `not_running`, `unavailable`, `socket_forbidden`, or the error as it is. */
+/** Converts a socket error to `not_running`, `unavailable` or `socket_forbidden`. Other errors are returned as is. */
 export function dialError(path: string, error: unknown): unknown {
   const code = error instanceof Error && 'code' in error ? error.code : undefined;
   if (code === 'ENOENT' || code === 'ECONNREFUSED') {

@@ -52,7 +52,7 @@ it.each([
   expect(await end).toBe(code);
 });
 
-it('takes no outcome from the status of another job', async () => {
+it('does not take an outcome from a status reply about another job', async () => {
   const { client, peer } = await connect(false);
   const end = codeOf(client.attach(id(1)).outcome);
   peer.reply(await peer.take('status'), 'status', { job: { id: id(2), state: 'completed' } });

@@ -1,6 +1,6 @@
 /**
- * The connection of a client: hello, requests and replies, over any number of reconnects. After a lost connection it
- * sends repeatable requests again. All others end as `unknown_outcome`. The owner decides what a message means.
+ * Manages a client's handshake, requests and replies across reconnects. After a lost connection it sends repeatable
+ * requests again, and fails the other sent requests with `unknown_outcome`. A `ConnectionOwner` handles the pushes.
  */
 
 import { type Envelope, EXTENSION, encode, type MessageFields, type Push, readPush } from '@reelhost/protocol';
@@ -9,16 +9,16 @@ import { LINK_TIMING } from './core/link-machine.js';
 import type { Outgoing } from './core/outbox.js';
 import { type RequestEffect, type RequestKind, RequestTable } from './core/request-table.js';
 import { Deferred } from './deferred.js';
-import { BrokerError, PASSING_REFUSALS } from './errors.js';
+import { BrokerError, TEMPORARY_REFUSALS } from './errors.js';
 import { type ConnectionTerms, IDLE_TERMS, readHelloOk } from './hello-reply.js';
 import { Link, type LinkOwner } from './link.js';
 import { refusal, replyError, sendError } from './request-errors.js';
 
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
-/** An option of `BrokerClient.connect` for reelhost's own commands. */
+/** An option of `BrokerClient.connect` with which reelhost's own commands extend the timeout of a request. */
 export interface ReplyPatience {
-  /** Is asked whenever a request's time has run out. True gives that request `requestTimeoutMs` more. */
+  /** Called whenever a request's time has run out. Returning true extends that time by `requestTimeoutMs`. */
   readonly keepsWaiting?: ((waitedMs: number, isConnected: boolean) => boolean) | undefined;
 }
 
@@ -45,35 +45,36 @@ export interface ConnectionOwner {
   disconnected(reason: unknown): void;
   pushed(push: Push, envelope: Envelope): void;
   /**
-   * The connection ended and does not return. After this call, all waiting requests are rejected with the same error.
+   * The connection has ended and will not reconnect. After this call, all waiting requests are rejected with the same
+   * error.
    */
   ended(error: unknown): void;
 }
 
 /** How the connection treats a request. */
-export interface RequestManner extends RequestKind {
+export interface RequestOptions extends RequestKind {
   /** How much longer than usual the reply may take, in milliseconds. */
   readonly extraMs?: number | undefined;
   /** The job that the request is about; default: its field `job_id`. */
   readonly jobId?: string | undefined;
   /** The broker chooses the job, so the reply may name another one. */
   readonly acceptsOtherJob?: boolean | undefined;
-  /** Gets a successful reply before the next message is read. The request's promise resolves only later. */
+  /** Receives a successful reply before the next message is read. The request's promise resolves only later. */
   readonly onReply?: ((reply: Envelope) => void) | undefined;
 }
 
 /**
- * A request without a reply. Its time runs while it waits for the broker or a connection, but not while it waits for
- * other requests.
+ * A request that awaits its reply. Its timeout runs while it waits for the broker or a connection, but not while it
+ * waits for other requests.
  */
 interface Waiting extends Outgoing {
   readonly type: string;
   readonly reply: Deferred<Envelope>;
   readonly limitMs: number;
-  /** What `keepsWaiting` has added to the limit. */
+  /** The time that `keepsWaiting` has added to `limitMs`. */
   addedMs: number;
   readonly late: () => void;
-  readonly manner: RequestManner;
+  readonly manner: RequestOptions;
   timer: NodeJS.Timeout | undefined;
 }
 
@@ -107,7 +108,7 @@ export class ClientConnection implements LinkOwner {
     return this.#link.phase === 'up';
   }
 
-  /** Whether it was closed or has ended. */
+  /** Whether the connection was closed or has ended. */
   get isClosed(): boolean {
     return this.#closed;
   }
@@ -132,7 +133,7 @@ export class ClientConnection implements LinkOwner {
   }
 
   /** Sends a request as soon as the broker is connected. Resolves with the reply. @throws BrokerError */
-  request(type: string, fields: MessageFields, manner: RequestManner): Promise<Envelope> {
+  request(type: string, fields: MessageFields, manner: RequestOptions): Promise<Envelope> {
     if (this.#closed) return Promise.reject(new BrokerError('client_closed', 'the client was closed'));
     const id = this.#requestId();
     const reply = new Deferred<Envelope>();
@@ -157,7 +158,7 @@ export class ClientConnection implements LinkOwner {
     return reply.promise;
   }
 
-  /** Whether a request with a delayed reply could be sent at once. If not, it waits for another reply. */
+  /** Whether a long poll could be sent without waiting for the reply to another request. */
   get hasPatientPlace(): boolean {
     return this.#requests.hasPatientPlace;
   }
@@ -191,7 +192,7 @@ export class ClientConnection implements LinkOwner {
     this.#link.stop();
   }
 
-  // The link's owner.
+  // The methods of `LinkOwner` follow.
 
   greet(): void {
     this.#helloId = this.#requestId();
@@ -215,10 +216,11 @@ export class ClientConnection implements LinkOwner {
   }
 
   up(): void {
-    const { extension, maxOutstandingRequests: most } = this.terms;
-    // A broker with the extension delays replies to patient requests only. One place stays free for all others.
+    const { extension, maxOutstandingRequests: limit } = this.terms;
+    // A broker with the extension delays only its replies to long polls. They must leave one of its outstanding
+    // requests free for everything else.
     const window =
-      extension && most > 1 ? { all: Number.POSITIVE_INFINITY, patient: most - 1 } : { all: most, patient: most };
+      extension && limit > 1 ? { all: Number.POSITIVE_INFINITY, patient: limit - 1 } : { all: limit, patient: limit };
     this.#perform(this.#requests.linkUp(window));
     this.#wasUp = true;
     this.#owner.connected();
@@ -275,7 +277,7 @@ export class ClientConnection implements LinkOwner {
   #greeted(envelope: Envelope): void {
     if (envelope.type === 'error') {
       const error = refusal(envelope);
-      this.#link.input({ type: 'refused', retryable: PASSING_REFUSALS.has(error.code), reason: error });
+      this.#link.input({ type: 'refused', retryable: TEMPORARY_REFUSALS.has(error.code), reason: error });
       return;
     }
     this.terms = readHelloOk(envelope);

@@ -1,4 +1,4 @@
-/** The requests of a client in the SDK's names, and their fields on the wire. */
+/** Declares a client's `enqueue` and `schedule` requests, and converts them to their fields on the wire. */
 
 import { MAX_JOB_TIMEOUT_MS_EXTENSION, type MessageFields, RawJson } from '@reelhost/protocol';
 import { type JobLabels, labelsOf } from '@reelhost/protocol/internal';
@@ -7,7 +7,7 @@ import { BrokerError } from './errors.js';
 
 /** Options of jobs and schedules that need a reelhost broker. */
 export interface JobTerms extends JobLabels {
-  /** Higher runs first; default 0. */
+  /** A job with a higher priority runs first. The default is 0. */
   readonly priority?: number | undefined;
   /** Resources of the host to hold while the job runs: `['gpu']`, or counts such as `{ cpu: 4 }`. */
   readonly uses?: readonly string[] | Readonly<Record<string, number>> | undefined;
@@ -24,18 +24,22 @@ export interface EnqueueRequest extends JobTerms {
   /** Ids of jobs that must succeed first. If one fails, this job ends as `dependency_failed`. Its handler gets their results. */
   readonly after?: readonly string[] | undefined;
   /**
-   * For cleanup. `always`: runs when all of `after` have ended. `failure`: only if one of them has failed or was
-   * cancelled; otherwise it completes with `{ skipped: true }`. Needs a broker from 0.3.0 on.
+   * Lets a cleanup job run after a failure. With `always` it runs once all jobs of `after` have ended. With `failure`
+   * it runs only if one of them has failed or was cancelled, and otherwise completes with `{ skipped: true }`. Needs a
+   * broker from 0.3.0 on.
    */
   readonly runIf?: 'success' | 'failure' | 'always' | undefined;
   /**
-   * Makes the job a step of this running job; a handler passes its `job.jobId`. When the parent runs again, it gets the
-   * job that has succeeded under the same `step`. Needs a broker from 0.5.0 on.
+   * Makes the job a step of this running job; a handler passes its `job.jobId`. When the parent runs again, `enqueue`
+   * returns the job that has already succeeded under the same `step`. Needs a broker from 0.5.0 on.
    */
   readonly parent?: string | undefined;
   /** The step's name. One attempt of `parent` can use a name once. */
   readonly step?: string | undefined;
-  /** A digest of whatever defines a step's work besides `task` and `args`. It is compared like them. */
+  /**
+   * A digest of whatever defines a step's work besides `task` and `args`. The broker compares it together with them
+   * before it replays the step.
+   */
   readonly fingerprint?: string | undefined;
   readonly task: string;
   /** An object, or its JSON text. The text arrives byte for byte. */
@@ -49,7 +53,7 @@ export interface EnqueueRequest extends JobTerms {
   readonly delayMs?: number | undefined;
   /** UTC milliseconds; not together with `delayMs`. */
   readonly runAt?: number | undefined;
-  /** Further runs after a failure; default: those of its `[[task]]`, else 0. */
+  /** How often the job runs again after a failure. Default: `retries` of its `[[task]]`, or else 0. */
   readonly retries?: number | undefined;
   /** How long one run may take, or `Infinity`. The broker's default of 30 s is too short for most media work. */
   readonly timeoutMs?: number | undefined;
@@ -74,7 +78,10 @@ export interface ScheduleRequest extends JobTerms {
   readonly delayMs?: number | undefined;
   /** UTC milliseconds; not together with `delayMs`. */
   readonly startAt?: number | undefined;
-  /** If this replaces a schedule with the same interval or cron times, its next firing stays. A broker before 0.7.0 ignores it. */
+  /**
+   * Keeps the time of the next firing, if this schedule replaces one with the same interval or cron times. A broker
+   * before 0.7.0 ignores it.
+   */
   readonly keepTimes?: boolean | undefined;
   readonly declarationId?: string | undefined;
   readonly retries?: number | undefined;
@@ -87,7 +94,9 @@ export function hasTerms(request: JobTerms): boolean {
   return Object.values(termFields(request)).some((value) => value !== undefined);
 }
 
-/** Defaults are left out, so that they work with every broker. */
+/**
+ * Returns the options that need the extension. It omits default values, so that such a request works with any broker.
+ */
 function termFields(request: Omit<EnqueueRequest, 'task' | 'args'>): MessageFields {
   const { priority, after, runIf, uses, exclusive, cwd, umask, parent, step, fingerprint } = request;
   return {

@@ -1,4 +1,4 @@
-/** Jobs, sessions, executors and schedules in the SDK's names, and how to read them from replies. */
+/** Declares the SDK's types for jobs, sessions, executors and schedules, and reads them from the broker's replies. */
 import {
   type Envelope,
   type JobError,
@@ -44,7 +44,7 @@ export interface SessionInfo {
 /** An executor that is connected to the broker. */
 export interface RuntimeInfo {
   readonly runtimeId: string;
-  /** Its name in the host's configuration. */
+  /** The executor's name in the host's configuration. */
   readonly name?: string;
   readonly mode: string;
   readonly software: string | null;
@@ -52,17 +52,17 @@ export interface RuntimeInfo {
   readonly maxConcurrency: number;
   readonly inFlight: number;
   readonly extension: boolean;
-  /** Set while it is stopped for lack of work. It still serves its tasks: a job starts it. */
+  /** Set while the executor is on standby. Its tasks stay registered, and the next job starts it. */
   readonly standby?: 'stopping' | 'stopped' | 'starting';
   readonly tasks: Readonly<Record<string, RegisteredTask>>;
 }
 
-/** What an executor declared of a task. `ops`: it serves only these. */
+/** An executor's declaration of a task. If `ops` is set, the executor serves only those ops. */
 export interface RegisteredTask {
   readonly attributes: JsonObject;
   readonly sessions: 'host' | 'pinned';
   readonly ops?: readonly string[];
-  /** Every job of the task may run again. A broker before 0.6.0 does not say. */
+  /** Every job of the task may run again after an interruption. A broker before 0.6.0 omits this field. */
   readonly idempotent?: true;
 }
 
@@ -114,7 +114,7 @@ export function completed(resultJson: string): JobOutcome {
   };
 }
 
-/** A kept error of a job. */
+/** Converts a job's stored error to the error of an outcome. */
 export function outcomeError(error: JobError): OutcomeError {
   const { type, message, retryable, details, traceback } = error;
   return {
@@ -145,7 +145,7 @@ export function readJob(envelope: Envelope): JobInfo {
     task: job.task,
     state: job.state,
     attempt: job.attempt,
-    // Tay says "infinity" where our broker names the largest number.
+    // For unlimited attempts Tay sends "infinity", whereas our broker sends the maximum number.
     maxAttempts: typeof job.max_attempts === 'number' ? job.max_attempts : MAX_RETRIES + 1,
     queue: job.queue,
     scheduledAt: job.scheduled_at,
@@ -178,7 +178,7 @@ export function readScheduleInfo(envelope: Envelope): ScheduleInfo {
     id: schedule.id,
     task: schedule.task,
     kind: schedule.kind,
-    // Tay names none for an interval.
+    // Tay sends no time zone for an interval schedule.
     timezone: schedule.timezone ?? '+00',
     overlap: schedule.overlap,
     catchUp: schedule.catch_up,

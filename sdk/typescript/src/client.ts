@@ -1,8 +1,8 @@
 /**
- * A producer's connection to the broker: it enqueues jobs and learns their outcomes, opens sessions, watches executors.
+ * Implements the broker's client, which enqueues jobs, follows their outcomes, opens sessions and watches executors.
  *
- * It reconnects by itself, sends repeatable requests again and renews watches. So an outcome reaches its handle even if
- * the broker restarts. Every `enqueue` has a job id, so a repeated one cannot make a second job.
+ * The client reconnects by itself, sends repeatable requests again and renews watches. So an outcome reaches its handle
+ * even if the broker restarts. Every `enqueue` has a job id, so a repeated one cannot make a second job.
  */
 import {
   DEFAULT_CLOSE_GRACE_MS,
@@ -64,17 +64,22 @@ export interface ClientOptions {
   readonly timedWait?: boolean | undefined;
   /** The wait of `withinJob` starts no job during a pause or a stop. A broker before 0.8.0 ignores it. */
   readonly passiveWait?: boolean | undefined;
-  /** The running job that submits through this client. `stop --drain` finishes those jobs if it waits for them. Default: `withinJob`, else `REELHOST_JOB_ID`. */
+  /**
+   * The running job that submits through this client. `stop --drain` finishes the submitted jobs if that job waits for
+   * them. Default: `withinJob`, or else `REELHOST_JOB_ID`.
+   */
   readonly fromJob?: string | undefined;
   /** The parent process, if it is a shell of `withinJob`. A broker before 0.8.0 ignores it. */
   readonly shellPid?: number | undefined;
-  /** Default: a line on standard error when no executor serves the task of a job. */
+  /**
+   * Receives the client's events. By default, a line is printed on standard error if no executor serves a job's task.
+   */
   readonly onEvent?: EventListener | undefined;
   /** How long `connect` waits for the first handshake; default 5,000. `Infinity` waits until a broker starts. */
   readonly connectTimeoutMs?: number | undefined;
   /** `connect` rejects at once when no broker listens or the socket is forbidden. Default false: it tries again. */
   readonly connectOnce?: boolean | undefined;
-  /** False: the first failed or lost connection closes the client, and fails its requests. Default true. */
+  /** If false, the first failed or lost connection closes the client and fails its requests. The default is true. */
   readonly reconnect?: boolean | undefined;
   /** How long a request waits for its reply, reconnects included; default 30,000. */
   readonly requestTimeoutMs?: number | undefined;
@@ -90,7 +95,7 @@ export interface InspectQuery {
   readonly tasks?: readonly string[] | undefined;
   /** Leaves out steps and other parts of jobs. A broker before 0.5.0 lists all. */
   readonly topLevel?: boolean | undefined;
-  /** The jobs that `with_steps` chooses from. A broker before 0.7.0 refuses that question. */
+  /** The jobs that `with_steps` checks for steps. A broker before 0.7.0 refuses that request. */
   readonly jobIds?: readonly string[] | undefined;
 }
 
@@ -105,31 +110,31 @@ export interface SessionRequest {
 /** A failed job that is queued again. */
 export interface RetryReply {
   readonly job: JobInfo;
-  /** Ids of the jobs that had failed because of it, and wait for it again. */
+  /** The ids of the dependent jobs that had failed because of the retried job, and now wait for it again. */
   readonly revived: readonly string[];
 }
 
 /** Resources for a client's own work. A connection has one hold. */
 export interface HoldRequest {
-  /** Random, and the same for the whole life of the client. */
+  /** A random id that stays the same for the whole life of the client. */
   readonly id: string;
-  /** Waiting jobs show it as "held by the NAME". */
+  /** The holder's name, which waiting jobs show as "held by the NAME". */
   readonly name: string;
   readonly uses?: EnqueueRequest['uses'];
-  /** Which named units of a resource; default all. */
+  /** The named units to hold, by resource. By default the hold takes all of a resource's named units. */
   readonly units?: Readonly<Record<string, readonly string[]>> | undefined;
   /** The hold ends after this time unless it is extended. */
   readonly timeoutMs: number;
   /** If the answer is not `held`, later jobs queue behind this client, as long as it repeats the request. */
   readonly waits?: boolean;
   /**
-   * A number for each piece of work that waits, oldest first. Each keeps its own place in the queue while it is listed, and
-   * the answer is for the first. Brokers before 0.5.0 ignore it, so set `waits` too.
+   * A number for each piece of work that waits, oldest first. Each keeps its own queue position while it is listed, and
+   * the reply is about the first. Brokers before 0.5.0 ignore this field, so set `waits` too.
    */
   readonly waiters?: readonly number[];
 }
 
-/** `message` says what is in the way. */
+/** The reply to `hold`. Unless the state is `held`, `message` names the blocker. */
 export interface HoldReply {
   readonly state: 'held' | 'wanted' | 'refused';
   readonly message: string;
@@ -202,7 +207,8 @@ export class BrokerClient implements ConnectionOwner {
   }
 
   /**
-   * Makes a job, or returns the one with this id, or the recorded one of a step.
+   * Enqueues a job. If its id already exists, or if it is a step that the broker replays, this returns the existing
+   * job.
    * @throws BrokerError `frame_too_large`, `step_rejected` with a reason …
    */
   async enqueue(request: EnqueueRequest): Promise<JobHandle> {
@@ -228,8 +234,8 @@ export class BrokerClient implements ConnectionOwner {
       const fields = enqueueFields(request, made, this.terms.extension);
       // Tay's specification leaves open how a broker derives the id of a submission.
       const acceptsOtherJob = request.parent !== undefined || (made === undefined && !this.terms.extension);
-      const manner = { repeatable: true, jobId, acceptsOtherJob, onReply };
-      const reply = await this.#connection.request('enqueue', fields, manner);
+      const requestOptions = { repeatable: true, jobId, acceptsOtherJob, onReply };
+      const reply = await this.#connection.request('enqueue', fields, requestOptions);
       this.#jobs.poll(accepted.jobId);
       this.#unserved.enqueued(request.task, () => accepted.settled);
       return this.#handle(accepted, readJob(reply), reply.value('conflict') === true);
@@ -265,9 +271,11 @@ export class BrokerClient implements ConnectionOwner {
   }
 
   /**
-   * Cancels a job; with `waitMs` the reply waits for the executor to end it. With `ifWaiting`, a broker from 0.3.0 on
-   * refuses for a running job. With `undelivered`, a client `withinJob` says that it cannot pass on the output of that
-   * job's step, so a broker from 0.7.0 on does not let the job's attempt succeed. `step` names a step that has no job.
+   * Cancels a job.
+   * - With `waitMs`, the reply waits for the executor to end the job.
+   * - With `ifWaiting`, a broker from 0.3.0 on refuses to cancel a running job.
+   * - With `undelivered`, a client with `withinJob` reports that it cannot pass on the output of a step of that job. A
+   * broker from 0.7.0 on then does not let that job's attempt succeed. `step` names such a step if it has no job.
    * @throws BrokerError `cancel_rejected` …
    */
   async cancel(
@@ -280,16 +288,16 @@ export class BrokerClient implements ConnectionOwner {
     } = {},
   ): Promise<CancelReply> {
     const { waitMs, ifWaiting, undelivered, step } = options;
-    // With this id, a request that is sent again does not end a retry of the job.
+    // `cancel_id` keeps a resent request from cancelling a later retry of the job.
     const fields = { job_id: jobId, if_waiting: ifWaiting, undelivered, step, cancel_id: randomJobId() };
     const patient = (waitMs ?? 0) > 0;
     if (patient && !this.#connection.hasPatientPlace) {
-      // There is no place for a delayed reply, so cancel now and wait afterwards.
+      // A long poll would have to wait for other requests, so cancel at once and wait afterwards.
       const now = readCancel(await this.#connection.request('cancel', fields, REPEATABLE));
       if (now.stopped !== false) return now;
     }
-    const manner = { repeatable: true, extraMs: waitMs, patient };
-    return readCancel(await this.#connection.request('cancel', { ...fields, wait_ms: waitMs }, manner));
+    const requestOptions = { repeatable: true, extraMs: waitMs, patient };
+    return readCancel(await this.#connection.request('cancel', { ...fields, wait_ms: waitMs }, requestOptions));
   }
 
   /**
@@ -320,8 +328,10 @@ export class BrokerClient implements ConnectionOwner {
   }
 
   /**
-   * Queues one job of a schedule now, and returns its id. The same `submissionId` again returns the same job.
-   * @throws BrokerError `run_rejected` with a reason, `schedule_not_found`; `unknown_message` from a broker before 0.15.0
+   * Queues one job of a schedule now, and returns its id. Repeating the call with the same `submissionId` returns the
+   * same job.
+   * @throws BrokerError `run_rejected` with a reason, `schedule_not_found`; `unknown_message` from a broker before
+   * 0.15.0
    * @internal
    */
   async [RUN_SCHEDULE](scheduleId: string, submissionId: string): Promise<string> {
@@ -331,7 +341,8 @@ export class BrokerClient implements ConnectionOwner {
 
   /**
    * For supervisors: reports the jobs that end from `since` on, in UTC ms. After a reconnect, call it again.
-   * @param missedSince also reports the journal's ends from then on. A broker before 0.5.0 ignores it
+   * @param missedSince also reports the jobs that the journal shows as ended since this time. A broker before 0.5.0
+   * ignores it
    * @throws BrokerError `unknown_message` from a broker before 0.4.0
    */
   async watchEnds(since: number, listener: (ended: EndedJobs) => void, missedSince?: number): Promise<void> {
@@ -344,7 +355,10 @@ export class BrokerClient implements ConnectionOwner {
     await this.#extended('reload_policy', {});
   }
 
-  /** For supervisors: says how an executor ended. Resolves with the number of jobs that it was running, and had finished. */
+  /**
+   * For supervisors: reports how an executor ended. Resolves with the number of jobs that it was running, and the
+   * number that it had finished.
+   */
   async executorExited(
     name: string,
     reason: string,
@@ -355,8 +369,9 @@ export class BrokerClient implements ConnectionOwner {
   }
 
   /**
-   * Holds resources for work that is no job, or extends the hold. It never waits for them. `wanted`: it is still held,
-   * but a job waits. After a reconnect, hold or release again.
+   * Holds resources for work that is not a job, or extends the hold. The call never waits for the resources. The state
+   * `wanted` means that they are still held, but a job waits for them. After a reconnect, call `hold` or `release`
+   * again.
    * @throws BrokerError `unknown_message` from a broker before 0.3.0
    */
   async hold(request: HoldRequest): Promise<HoldReply> {
@@ -440,7 +455,7 @@ export class BrokerClient implements ConnectionOwner {
     this.#connection.close();
   }
 
-  // The connection's owner: not for users of a client.
+  // The methods of `ConnectionOwner` follow. They are not for users of a client.
 
   /** @internal */
   connected(): void {
@@ -485,10 +500,10 @@ export class BrokerClient implements ConnectionOwner {
   async #extended(
     type: string,
     fields: Parameters<ClientConnection['request']>[1],
-    manner: { readonly repeatable?: boolean; readonly patient?: boolean; readonly extraMs?: number } = {},
+    options: { readonly repeatable?: boolean; readonly patient?: boolean; readonly extraMs?: number } = {},
   ): Promise<Envelope> {
     this.#connection.requireExtension(type);
-    return this.#connection.request(type, fields, { repeatable: true, ...manner });
+    return this.#connection.request(type, fields, { repeatable: true, ...options });
   }
 
   #handle(watched: WatchedJob, job: JobInfo | undefined, conflict: boolean): JobHandle {

@@ -14,7 +14,7 @@ async function run(script) {
   return [stdout.toString(), ...warnings];
 }
 
-test('what a program leaves behind may finish, and what is cut off is named', async () => {
+test('processes that outlive a program get time to finish, and a warning names what is cut off', async () => {
   const scripts = ['(sleep 0.2; echo late) &', 'setsid sleep 60 &', 'env -i setsid sleep 9 & sleep 1'];
   expect(await Promise.all(scripts.map(run))).toEqual([
     ['late\n'],

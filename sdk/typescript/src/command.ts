@@ -1,10 +1,10 @@
 /**
- * Runs a program for a job, without a shell. The program leads a process group. It ends with the job, and so does
- * everything that it has started. shell-guard.ts ends it when this process is killed.
+ * Runs a program for a job, without a shell. The program leads a process group, and ends with the job, as does
+ * everything that it has started. shell-guard.ts ends the program if this process is killed.
  *
- * At an abort, each process of its tree gets SIGTERM, and SIGKILL after {@link KILL_AFTER_MS}. So does what it leaves
- * behind, after a grace. A process outside the tree may hold the output open, so the output is awaited for
- * {@link DRAIN_MS} only.
+ * On an abort, each process of the program's tree gets SIGTERM, and SIGKILL after {@link KILL_AFTER_MS}. Processes that
+ * outlive the program get the same signals after a grace period. A process outside the tree may hold the output open,
+ * so the output is awaited for {@link DRAIN_MS} only.
  */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -22,19 +22,19 @@ import { startGuard } from './shell-guard.js';
 
 /** How a program is run. */
 export interface CommandOptions {
-  /** Default: the directory of the session, or that of this process. */
+  /** The working directory. Default: the session's directory, or else the working directory of this process. */
   readonly cwd?: string | undefined;
   /** The whole environment, to which `REELHOST_OWNER` and `REELHOST_JOB_ID` are added. Default: that of this process. */
   readonly env?: Readonly<Record<string, string>> | undefined;
   /** What the program reads from its standard input; default: nothing. */
   readonly input?: string | Uint8Array | undefined;
-  /** `false` returns a bad exit code. By default it fails the job. */
+  /** If false, a non-zero exit code is returned. By default it fails the job. */
   readonly check?: boolean | undefined;
-  /** More standard output fails the job; default 64 MiB. */
+  /** The limit of the standard output, beyond which the job fails. The default is 64 MiB. */
   readonly maxOutputBytes?: number | undefined;
   /**
-   * A process that starts its own session, as with `setsid`, outlives the job and the executor. So does an orphan
-   * that has left the program's process group. Default: whether `REELHOST_KEEP_DAEMONS` is 1.
+   * If true, a process that starts its own session, as with `setsid`, outlives the job and the executor. So does an
+   * orphan that has left the program's process group. Default: whether `REELHOST_KEEP_DAEMONS` is 1.
    */
   readonly keepDaemons?: boolean | undefined;
 }
@@ -46,15 +46,15 @@ export type CommandInput = Omit<CommandOptions, 'env'> & {
 
 /** A program that has ended. */
 export interface CommandResult {
-  /** 128 and the number of the signal, if a signal ended the program. */
+  /** The exit code, or 128 plus the signal's number if a signal ended the program. */
   readonly exitCode: number;
   readonly stdout: Buffer;
-  /** The end of its standard error, at most 256 KiB. */
+  /** The end of the program's standard error, at most 256 KiB. */
   readonly stderr: string;
 }
 
 const KILL_AFTER_MS = 5_000;
-/** An executor that stops has less time, see local-executor.ts. */
+/** Replaces `KILL_AFTER_MS` while the executor stops, because it then has less time. See local-executor.ts. */
 const KILL_AFTER_STOPPING_MS = 2_000;
 /** How long the processes that a program leaves behind may go on, such as the `xz` of `> >(xz > out.xz)`. */
 export const LEFTOVER_GRACE_MS = 5_000;
@@ -64,8 +64,9 @@ const MAX_STDERR_BYTES = 256 * 1024;
 const MAX_LINE_CHARACTERS = 500;
 
 /**
- * Runs a program until it ends. `signal` ends it early; `isStopping` tells whether the executor stops. `warn`
- * is told what was cut off, and `noteLeftovers` when other processes outlived the program.
+ * Runs a program until it ends. `signal` ends it early; `isStopping` returns whether the executor is stopping. `warn`
+ * receives warnings about killed processes and lost output, and `noteLeftovers` the period in which other processes
+ * outlived the program.
  * @throws TaskError `command_failed`; the reason of `signal` after an abort
  */
 export async function runCommand(
@@ -126,7 +127,7 @@ export async function runCommand(
       });
     const isRead = await withinDrain(closed);
     const { stdout, stderr, isTooLong } = output();
-    // The handler may have sent the signal itself, or may have a fallback.
+    // Interrupt the job only if its handler fails, because the handler may have sent the signal or have a fallback.
     if (!isTooLong && endedByStopSignal(program, { exitCode: code, signal: ended }))
       await interruptIfStopping(signal, 'on_failure');
     signal.throwIfAborted();
@@ -149,7 +150,7 @@ export async function runCommand(
   }
 }
 
-/** Ends a tree: one SIGTERM, and SIGKILL later. */
+/** Ends a process tree with one SIGTERM, and a SIGKILL later. */
 class Ending {
   hadLeftovers = false;
   /** The time of the first signal, in UTC ms. */
@@ -165,7 +166,7 @@ class Ending {
     this.#killAfterMs = killAfterMs;
   }
 
-  /** Only the first call counts. */
+  /** Sends SIGTERM and schedules SIGKILL. Later calls do nothing. */
   terminate(): void {
     if (this.#phase !== 'running') return;
     this.#phase = 'terminated';
@@ -174,11 +175,13 @@ class Ending {
     this.#timer = setTimeout(() => this.#kill(), this.#killAfterMs());
   }
 
-  /** Ends what the program has left behind. Resolves with the names of the processes that outlasted the grace. */
+  /**
+   * Ends what the program has left behind. Resolves with the names of the processes that outlasted the grace period.
+   */
   async finish(): Promise<string[]> {
     const until = performance.now() + LEFTOVER_GRACE_MS;
     const left = await this.#tree.wait(() => {
-      // The tree asks only while it has a process.
+      // The tree calls this function only while it still has a process.
       this.hadLeftovers = true;
       return this.#phase !== 'running' || performance.now() > until;
     });
@@ -199,10 +202,13 @@ class Ending {
   }
 }
 
-/** Collects the start of standard output and the end of standard error. `tooLong` is called when output exceeds `most`. */
+/**
+ * Collects the start of standard output and the end of standard error. Calls `tooLong` if the standard output exceeds
+ * `maxBytes`.
+ */
 function collect(
   child: ChildProcess,
-  most: number,
+  maxBytes: number,
   tooLong: () => void,
 ): () => { readonly stdout: Buffer; readonly stderr: string; readonly isTooLong: boolean } {
   const stdout: Buffer[] = [];
@@ -210,13 +216,13 @@ function collect(
   let stderr = Buffer.alloc(0);
   child.stdout?.on('data', (chunk: Buffer) => {
     bytes += chunk.length;
-    if (bytes <= most) stdout.push(chunk);
+    if (bytes <= maxBytes) stdout.push(chunk);
     else tooLong();
   });
   child.stderr?.on('data', (chunk: Buffer) => {
     stderr = Buffer.concat([stderr, chunk]).subarray(-MAX_STDERR_BYTES);
   });
-  return () => ({ stdout: Buffer.concat(stdout), stderr: stderr.toString(), isTooLong: bytes > most });
+  return () => ({ stdout: Buffer.concat(stdout), stderr: stderr.toString(), isTooLong: bytes > maxBytes });
 }
 
 /** Resolves with whether the output ended in time. */

@@ -1,4 +1,4 @@
-/** A promise that is settled from outside. A rejection without a handler does not end the process. */
+/** Provides a promise that is settled from outside. A rejection without a handler does not end the process. */
 export class Deferred<T> {
   readonly promise: Promise<T>;
   resolve!: (value: T) => void;

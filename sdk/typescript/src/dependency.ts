@@ -1,24 +1,30 @@
-/** The jobs that a job has waited for. The broker sends small outcomes with the order; others are fetched when needed. */
+/**
+ * Gives a handler the outcomes of its job's dependencies. The broker sends small outcomes with `execute`, and the
+ * others are fetched on demand.
+ */
 import type { JsonValue } from '@reelhost/protocol';
 import type { DependencyView } from '@reelhost/protocol/internal';
 import { completed, type JobOutcome, outcomeError } from './client-views.js';
 import { TaskError } from './errors.js';
 
-/** A job of the option `after`. It has ended. */
+/** A job that was listed in the option `after`, and has ended. */
 export interface Dependency {
   readonly jobId: string;
   readonly state: JobOutcome['state'];
-  /** Also true for a completed job whose result has an `exitCode` other than 0. Only a job with `runIf` sees it. */
+  /**
+   * Also true for a completed job whose result has an `exitCode` other than 0. Only a job with `runIf` can have a
+   * failed dependency.
+   */
   readonly failed: boolean;
-  /** It did not run, because of `runIf`. */
+  /** The dependency did not run, because of its `runIf`. */
   readonly skipped: boolean;
-  /** False if it failed or was cancelled before an executor got it. */
+  /** False if the dependency failed or was cancelled before an executor received it. */
   readonly started?: boolean;
-  /** Set if another user of a shared socket had a part in it, and so may have chosen its result. */
+  /** Set if another user of a shared socket was involved in the dependency, and so may have chosen its result. */
   readonly foreign?: DependencyView['foreign'];
-  /** Its whole result or error, whatever the size. @throws BrokerError */
+  /** Resolves with the dependency's whole result or error, whatever the size. @throws BrokerError */
   outcome(): Promise<JobOutcome>;
-  /** @throws TaskError `dependency_failed` if it has no result */
+  /** Resolves with the dependency's result. @throws TaskError `dependency_failed` if it has none */
   result(): Promise<JsonValue>;
 }
 

@@ -1,4 +1,7 @@
-/** Errors: `TaskError` for a failed task, `BrokerError` for a failed request or connection. */
+/**
+ * Declares `TaskError` for a failed task and `BrokerError` for a failed request or connection, and turns thrown values
+ * into failure reports.
+ */
 import {
   type ErrorCode,
   type JobError,
@@ -10,7 +13,7 @@ import { describeCauses, messageOf } from './core/error-causes.js';
 import { type JsonInput, writeJson } from './core/json-text.js';
 import { toWellFormed } from './core/unicode.js';
 
-/** More about a `TaskError`. */
+/** The options of a `TaskError`. */
 export interface TaskErrorOptions {
   /** Whether doing the same work again may succeed; default false. */
   readonly retryable?: boolean;
@@ -42,7 +45,7 @@ export class TaskError extends Error {
 }
 
 /**
- * Codes that arise on this side of the wire.
+ * The error codes that the SDK raises itself.
  * - `not_running`: no broker listens at the socket
  * - `socket_forbidden`: the socket or its folder belongs to another user, or this user may not open it
  * - `connect_timeout`: somebody listens, but there was no handshake in time
@@ -62,8 +65,8 @@ export type LocalErrorCode =
   | 'protocol_violation'
   | 'not_supported';
 
-/** The broker refused `hello` with one of these codes: try again later. */
-export const PASSING_REFUSALS: ReadonlySet<string> = new Set([
+/** The error codes with which the broker refuses a handshake only temporarily, so that the SDK tries again. */
+export const TEMPORARY_REFUSALS: ReadonlySet<string> = new Set([
   'unavailable',
   'connection_closed',
   'capacity',
@@ -71,10 +74,10 @@ export const PASSING_REFUSALS: ReadonlySet<string> = new Set([
   'request_timeout',
 ]);
 
-/** More about a `BrokerError`. */
+/** The options of a `BrokerError`. */
 export interface BrokerErrorOptions {
   readonly reason?: string;
-  /** The kept error of a job, for `task_failed` and `job_cancelled`. */
+  /** The job's stored error, for `task_failed` and `job_cancelled`. */
   readonly jobError?: JobError;
   readonly cause?: unknown;
 }
@@ -97,7 +100,7 @@ export class BrokerError extends Error {
 
 /** The longest message or stack that is reported. */
 const MAX_TEXT_CHARACTERS = 4_000;
-/** No more of a text is searched for secrets: programs write megabytes, and the connection waits meanwhile. */
+/** How much of a text is searched for secrets. Programs can write megabytes, and the search blocks the connection. */
 const MAX_READ_CHARACTERS = 65_536;
 
 function clip(text: string, characters: number): string {

@@ -1,6 +1,6 @@
 /**
- * The default log of an executor or client, for programs that do not listen to events. It reports the connection of an
- * executor, and problems that need a person.
+ * Writes the default log of an executor or client, for programs that do not listen to events. The log reports the
+ * connection of an executor, and problems that need a person.
  */
 import { writeSync } from 'node:fs';
 import type { EventListener } from './executor.js';
@@ -50,6 +50,6 @@ function writeJobLine({ level, jobId, task, msg }: Readonly<Record<string, unkno
   const line = hostSettings().logsJson
     ? JSON.stringify({ level: LEVELS[String(level)], event: 'job.log', jobId, task, msg })
     : `${level} job ${jobId}: ${msg}`;
-  // Unlike writeSync it loses nothing on a full pipe, and unlike stderr.write it survives a closed one.
+  // Unlike writeSync, console.error loses nothing on a full pipe, and unlike stderr.write it survives a closed one.
   console.error('%s', line);
 }

@@ -10,9 +10,9 @@ export interface OutputOutlet {
 }
 
 export class ExecutorOutput {
-  /** By execution id, from the first byte until the execution is forgotten. */
+  /** The output queues by execution id. Each exists from the first byte until its execution is forgotten. */
   readonly #jobs = new Map<string, { readonly order: Execute; readonly queue: OutputQueue }>();
-  /** Execution id by the request id that ends a batch. */
+  /** Maps the request id of the last message of each batch in flight to its execution id. */
   readonly #awaited = new Map<string, string>();
 
   constructor(private readonly outlet: OutputOutlet) {}
@@ -39,7 +39,7 @@ export class ExecutorOutput {
     if (queue.awaited !== undefined) this.#awaited.set(queue.awaited, executionId);
   }
 
-  /** A reply has come, to any request. */
+  /** Handles the reply to any request. If it acknowledges a batch of output, the next batch is sent. */
   answered(requestId: string): void {
     const executionId = this.#awaited.get(requestId);
     if (executionId === undefined) return;

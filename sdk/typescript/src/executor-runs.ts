@@ -46,9 +46,7 @@ interface AbortRules {
   readonly onStuck: StuckPolicy;
 }
 
-/**
- * After this many connections that ended because the broker could not read our bytes, the suspected report is replaced.
- */
+/** A report is replaced after it has been suspected this many times of making the broker close the connection. */
 const MAX_UNREADABLE = 2;
 /** How long a job may wait here for a slot, in milliseconds. Then another executor can have it. */
 const WAITING_MS = 100;
@@ -62,7 +60,7 @@ export class ExecutorRuns {
   readonly tasks = new Map<string, TaskDefinition>();
   /** The limits of the current connection. */
   limits: ReportLimits = NO_LIMITS_YET;
-  /** Handlers that did not end after their abort signal. */
+  /** The number of handlers that ignored their abort signal and were abandoned. */
   abandoned = 0;
   keepsOutput = true;
   /** Executions whose handler ignores its abort signal and still has its slot. */
@@ -73,7 +71,7 @@ export class ExecutorRuns {
   readonly #orders = new Map<string, Execute>();
   readonly #runs = new Map<string, Run>();
   readonly #failed = new FailedRuns();
-  /** Reports without a reply: execution id by request id. */
+  /** Maps the request id of each unanswered report to its execution id. */
   readonly #reports = new Map<string, string>();
   /**
    * Counts, by execution id, how often a report was the oldest without a reply when the broker could not read our
@@ -110,7 +108,7 @@ export class ExecutorRuns {
     this.#watchQueue();
   }
 
-  /** Gives waiting jobs back when the first of them has not moved for a while. */
+  /** Gives the queued jobs back to the broker if the first of them has not started within `WAITING_MS`. */
   #watchQueue(): void {
     const first = this.table.firstQueued;
     if (this.#waiting !== undefined || first === undefined || !this.limits.extension) return;
@@ -122,8 +120,8 @@ export class ExecutorRuns {
   }
 
   /**
-   * The broker replied. Returns whether that was the reply to a report. It settles the report, unless a retry may
-   * succeed.
+   * Handles a reply, and returns whether it was the reply to a report. The report is then settled, unless the broker
+   * has refused it with a retryable error.
    */
   answered(requestId: string, refusal: string | undefined): boolean {
     this.#output.answered(requestId);
@@ -138,7 +136,8 @@ export class ExecutorRuns {
   }
 
   /**
-   * The connection ended, so no more replies come. A report that the broker cannot read must not be resent for ever.
+   * Forgets the pending replies of a connection that has ended. If the broker closed it over unreadable bytes, the
+   * oldest unanswered report is suspected, because such a report must not be resent for ever.
    */
   disconnected(reason: unknown): void {
     this.#output.disconnected();
@@ -215,7 +214,10 @@ export class ExecutorRuns {
     void run.start(definition);
   }
 
-  /** The broker keeps no output of a session, because it could hold presigned URLs. */
+  /**
+   * Returns the sink for a job's output, or undefined if none is kept. The broker keeps no output of a session, because
+   * it could hold presigned URLs.
+   */
   #sinkOf(order: Execute): OutputSink | undefined {
     if (!this.keepsOutput || !this.limits.maxOutputBytes || order.session_id !== undefined) return undefined;
     return (stream, bytes) => {
@@ -223,7 +225,10 @@ export class ExecutorRuns {
     };
   }
 
-  /** A report frees the job's resources at the broker, so it waits for the handler if there are any. */
+  /**
+   * Decides what to do about a handler that ignores its abort signal. A job that holds resources always waits for its
+   * handler, because its report would free them at the broker.
+   */
   #stuck(order: Execute, cause: AbortCause, graceMs: number): 'abandon' | 'wait' {
     const { onStuck } = this.#abort;
     const fields = { jobId: order.job_id, task: order.task, graceMs };
@@ -253,7 +258,7 @@ export class ExecutorRuns {
     this.#outlet.send(encode(report.type, id, { ...ids(execution), ...contentOf(report, this.limits.extension) }));
   }
 
-  /** The reply does not matter, because the last report repeats the outcome. */
+  /** Sends a job's outcome while its programs still run. The reply is ignored, because the final report repeats it. */
   #sendOutcome({ reservation_id, execution_id }: Execute, report: Report): void {
     if (!this.limits.acceptsWorking || !this.#outlet.mayReport()) return;
     this.#output.flush(execution_id);

@@ -1,4 +1,4 @@
-/** The types of an executor. local-executor.ts implements them. */
+/** Declares the types of an executor. local-executor.ts implements them. */
 import type { ConnectionTerms } from './hello-reply.js';
 import type { SessionOps } from './session-task.js';
 import type { TaskDefinition, TaskHandler } from './task-definition.js';
@@ -24,8 +24,8 @@ export interface ExecutorOptions {
    */
   readonly runtimeId?: string | undefined;
   /**
-   * Set it if this process may have had an executor with this `runtimeId` before. The broker then takes this one for a new
-   * process, and does not send it the jobs that the earlier one may have started.
+   * Set this if this process may have had an executor with the same `runtimeId` before. The broker then treats the new
+   * executor as a new process, and does not send it the jobs that the earlier one may have started.
    */
   readonly isSuccessor?: boolean | undefined;
   /**
@@ -38,17 +38,19 @@ export interface ExecutorOptions {
   readonly software?: string | undefined;
   /** How long a handler may take to end after its abort signal; default 10,000. Then `onStuck` applies. */
   readonly abortGraceMs?: number | undefined;
-  /** Default: `wait`, or `abandon` if `abortGraceMs` is set. */
+  /**
+   * What to do about a handler that outlasts `abortGraceMs`. Default: `wait`, or `abandon` if `abortGraceMs` is set.
+   */
   readonly onStuck?: StuckPolicy | undefined;
   /** How long running jobs may go on at a stop. Default: `stop_sec` under `reelhost up`, else 10,000. */
   readonly stopGraceMs?: number | undefined;
   /** How long a job may block the event loop before the executor counts as hung. Default: the broker's limit. */
   readonly maxSilenceMs?: number | undefined;
-  /** Default: lines on standard error about the connection and about problems that need a person. */
+  /** Receives the executor's events. By default, connection changes and problems are printed on standard error. */
   readonly onEvent?: EventListener | undefined;
   /** Whether the host keeps what handlers log and print, for `reelhost follow`; default true. */
   readonly keepOutput?: boolean | undefined;
-  /** By task key. */
+  /** The tasks to serve, by task key. */
   readonly tasks?: Readonly<Record<string, TaskHandler | TaskDefinition>> | undefined;
   /** Ops that this executor adds to the media sessions of a gateway, by job type. */
   readonly ops?: SessionOps | undefined;
@@ -68,8 +70,8 @@ export interface Executor {
    */
   readonly terms: ConnectionTerms;
   /**
-   * Starts, and resolves when the executor has stopped. SIGTERM and SIGINT stop it, and a second signal ends the grace.
-   * If standard input is a pipe or a socket, its end stops the executor too, because the parent is gone.
+   * Starts, and resolves when the executor has stopped. SIGTERM and SIGINT stop it, and a second signal ends the grace
+   * period. If standard input is a pipe or a socket, its end stops the executor too, because the parent is gone.
    */
   run(): Promise<void>;
   /** Connects, and resolves after the first registration or `stop`. It waits for a broker that is not there yet. */

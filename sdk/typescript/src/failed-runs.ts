@@ -12,7 +12,7 @@ export class FailedRuns {
     this.#collected.register(run, jobId);
   }
 
-  /** Call it when a run of the job begins. */
+  /** Marks the job's failed run, if any, as having a successor. Call it when a new run of the job begins. */
   supersede(jobId: string): void {
     const earlier = this.#byJob.get(jobId)?.deref();
     if (earlier !== undefined) earlier.hasSuccessor = true;

@@ -1,4 +1,4 @@
-/** What a connection learns from `hello_ok`, for brokers with and without the extension. */
+/** Reads a connection's limits and features from `hello_ok`, for brokers with and without the extension. */
 import {
   type Envelope,
   EXTENSION,
@@ -12,15 +12,15 @@ import {
   MAX_TASKS_PER_MESSAGE,
 } from '@reelhost/protocol';
 
-/** The terms of one connection. */
+/** What the broker has announced in its handshake, such as its version and limits. */
 export interface ConnectionTerms {
   /** Whether the broker speaks `reelhost.1` here. */
   readonly extension: boolean;
   /** The broker's version, or undefined for other makers' brokers. */
   readonly brokerVersion: string | undefined;
-  /** Counts the starts of the journal. */
+  /** Grows with each start of a broker on this journal. */
   readonly generation: number | undefined;
-  /** Identifies the journal; another value means another broker with no memory of our jobs. */
+  /** Identifies the journal. A different value means a different broker, which does not know the earlier jobs. */
   readonly instance: string | undefined;
   readonly maxFrameBytes: number;
   readonly maxResultBytes: number;
@@ -51,7 +51,7 @@ function positive(value: JsonValue | undefined, otherwise: number): number {
   return typeof value === 'number' && value > 0 ? value : otherwise;
 }
 
-/** Reads `hello_ok`; whatever is missing has Tay's value. */
+/** Reads `hello_ok`; a missing limit gets the default of Tay v1. */
 export function readHelloOk(envelope: Envelope): ConnectionTerms {
   const extensions = envelope.value('extensions');
   const extension = Array.isArray(extensions) && extensions.includes(EXTENSION);
@@ -82,7 +82,7 @@ export function readHelloOk(envelope: Envelope): ConnectionTerms {
   };
 }
 
-/** The terms before the first handshake: what we hope for. */
+/** The terms before the first handshake, which assume a broker with the extension. */
 export const IDLE_TERMS: ConnectionTerms = {
   extension: true,
   brokerVersion: undefined,

@@ -1,6 +1,9 @@
-/** What `reelhost up` tells an executor through its environment. An invalid value counts as absent. */
+/**
+ * Reads the settings that `reelhost up` passes to an executor through its environment. An invalid value counts as
+ * absent.
+ */
 
-/** No job runs longer. */
+/** The longest grace period of a stop: one day. */
 export const MAX_GRACE_MS = 86_400_000;
 
 export interface HostSettings {
@@ -8,7 +11,7 @@ export interface HostSettings {
   readonly name: string | undefined;
   readonly stopGraceMs: number | undefined;
   readonly logsJson: boolean;
-  /** The operator sets it in the executor's `env`. */
+  /** The default of `keepDaemons`. The operator sets `REELHOST_KEEP_DAEMONS` in the executor's `env`. */
   readonly keepDaemons: boolean;
 }
 
@@ -20,7 +23,7 @@ export function hostSettings(): HostSettings {
     REELHOST_KEEP_DAEMONS: keepDaemons,
   } = process.env;
   return {
-    // Leaves room for a suffix in the 128 bytes of a runtime id.
+    // The limit leaves space for a suffix in the 128 bytes of a runtime id.
     name: name !== '' && Buffer.byteLength(name) <= 120 ? name : undefined,
     stopGraceMs: /^\d{1,9}$/.test(grace) ? Math.min(Number(grace), MAX_GRACE_MS) : undefined,
     logsJson: format === 'json',

@@ -1,4 +1,4 @@
-/** The public surface of @reelhost/sdk, listed by hand. */
+/** Exports the public API of @reelhost/sdk. The list is maintained by hand. */
 export {
   type HostPolicy,
   type Inspectable,

@@ -1,4 +1,4 @@
-/** Shared with reelhost's own packages only. The compatibility promise excludes this entry. */
+/** Exports what only reelhost's own packages may use. The compatibility promise excludes this entry. */
 
 export type { ReplyPatience } from './client-connection.js';
 export { RUN_SCHEDULE } from './client-requests.js';

@@ -10,15 +10,18 @@ export interface ProgramExit {
   readonly signal: string | null;
 }
 
-/** How a shell, or a program that follows its custom, reports SIGTERM. */
+/** The exit code with which a shell, or a program that follows its convention, reports SIGTERM. */
 const TERMINATED = 143;
 /** ffmpeg catches SIGTERM, closes its unfinished output, and exits with this code. */
 const FFMPEG_SIGNALLED = 255;
 
-/** `now` ends the job's grace period. `on_failure` lets the handler go on, and keeps its success. */
+/**
+ * When to interrupt a job. `now` ends its grace period. `on_failure` lets the handler go on, and interrupts the job
+ * only if the handler fails.
+ */
 export type InterruptWhen = 'now' | 'on_failure';
 
-/** By the abort signal of a job, which reaches all code that starts a program for it. */
+/** Each job's interrupt function. The key is its abort signal, which reaches all code that starts a program for it. */
 const interrupters = new WeakMap<AbortSignal, (when: InterruptWhen) => boolean>();
 
 /** Whether a program has ended as the signals of a shutdown would end it. */

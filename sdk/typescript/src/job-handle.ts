@@ -1,4 +1,4 @@
-/** One job as its producer sees it: its outcome, its progress, and how to cancel it. */
+/** Implements the handle through which a producer follows a job's outcome and progress, and cancels it. */
 import type { ProgressReport } from '@reelhost/protocol';
 import type { JobInfo, JobOutcome } from './client-views.js';
 import { Deferred } from './deferred.js';
@@ -11,7 +11,7 @@ export interface CancelReply {
   readonly stopped: boolean | undefined;
 }
 
-/** One job. */
+/** A producer's handle to one job. */
 export interface JobHandle {
   /** For a replayed step, the id of the job that an earlier attempt made. */
   readonly jobId: string;
@@ -24,18 +24,22 @@ export interface JobHandle {
    * `client_closed`.
    */
   readonly outcome: Promise<JobOutcome>;
-  /** The job's progress, the latest first; ends with the job. A slow reader skips. */
+  /** Yields the job's progress, starting with the latest report, until the job ends. A slow reader skips reports. */
   progress(): AsyncIterable<ProgressReport>;
   /** Cancels the job; with `waitMs` (at most 20,000) the reply waits for the executor to end it. */
   cancel(options?: { readonly waitMs?: number | undefined }): Promise<CancelReply>;
 }
 
-/** Not a private field, which a getter cannot read through a `Proxy`. */
+/**
+ * The key of a handle's watched job. It is a symbol, because a getter cannot read a private field through a `Proxy`.
+ */
 const WATCHED = Symbol('watched');
 
-/** A handle that notes whether its outcome is asked for. All members are its own, so a program may copy them. */
+/**
+ * A handle that records whether its outcome has been read. All members are own properties, so a program may copy it.
+ */
 export class Handle implements JobHandle {
-  /** Shared, because a getter for each handle slows quick jobs down. */
+  /** The getter of `outcome`. All handles share it, because creating one per handle slows quick jobs down. */
   static readonly #OUTCOME: PropertyDescriptor = {
     enumerable: true,
     configurable: true,
@@ -70,7 +74,9 @@ export class WatchedJob {
   isAwaited = false;
   /** Whether the client already polls for the outcome, because the broker pushes none. */
   polled = false;
-  /** Enqueue requests for this id without a reply. Until the reply, the broker may not know the job. */
+  /**
+   * The number of unanswered `enqueue` requests for this id. Until a reply arrives, the broker may not know the job.
+   */
   enqueuing = 0;
 
   constructor(readonly jobId: string) {}

@@ -1,6 +1,7 @@
 /**
- * The programs that one job starts with `run`. They outlive a success. After any other end they get a grace period, are
- * then terminated, and no more can start. The rejections that this causes must not end the executor.
+ * Tracks the programs that one job starts with `run`. They may outlive a job that succeeds. After any other end they
+ * get a grace period and are then terminated, and no more can start. The resulting rejections must not end the
+ * executor.
  */
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -9,8 +10,9 @@ import { hasCause } from './core/error-causes.js';
 import { TaskError } from './errors.js';
 
 /**
- * One in so many refused calls takes a moment. A loop that retries every error would block the event loop. That call
- * also fires the signal of an attempt that has a successor, so that a loop which watches the signal ends.
+ * After this many refused calls of `run`, one is delayed, because a loop that retries every error would otherwise block
+ * the event loop. The delayed call also fires the signal of an attempt that has a successor, so that a loop which
+ * watches the signal ends.
  */
 const REFUSALS_PER_PAUSE = 100;
 const REFUSAL_PAUSE_MS = 10;
@@ -20,7 +22,10 @@ class JobEnded extends TaskError {}
 
 /** The calls of `run` of one job. */
 export class JobPrograms {
-  /** The handler's own. A failure fires it only to end or refuse a program, so other work, such as a `fetch`, goes on. */
+  /**
+   * The controller of the handler's signal. After a failure it fires only when a program must be ended or refused, so
+   * that other work, such as a `fetch`, can go on.
+   */
   readonly #controller: AbortController;
   /** Each running program, by a promise that resolves when it is gone. */
   readonly #running = new Map<Promise<void>, { readonly name: string; readonly keepDaemons: boolean }>();
@@ -50,7 +55,7 @@ export class JobPrograms {
       return refusal;
     }
     const result = start(signal);
-    // Our own handler would hide a forgotten `await` from Node, so the caller gets another promise.
+    // The caller gets a separate promise, because the rejection handler below would hide a forgotten `await` from Node.
     const returned = result.then();
     const gone: Promise<void> = result.then(
       () => void this.#running.delete(gone),
@@ -64,7 +69,7 @@ export class JobPrograms {
     return returned;
   }
 
-  /** The handler has succeeded. Waits up to `waitMs` for the programs without `keepDaemons`, and ends none. */
+  /** Call this after a success. It waits up to `waitMs` for the programs without `keepDaemons`, and ends none. */
   async leave(waitMs: number): Promise<void> {
     this.#phase = 'ending';
     if (waitMs <= 0) return;
@@ -80,7 +85,7 @@ export class JobPrograms {
     if (!this.#controller.signal.aborted) for (const [, { name }] of awaited()) this.#warn(`${name} outlives its job`);
   }
 
-  /** The job has failed or was stopped. Resolves when all programs are gone. */
+  /** Ends the programs after `graceMs`, once the job has failed or was stopped. Resolves when all of them are gone. */
   async end(graceMs: number): Promise<void> {
     this.#phase = 'ending';
     const timer = setTimeout(() => {
@@ -97,7 +102,10 @@ export class JobPrograms {
     this.#phase = 'closed';
   }
 
-  /** @returns a signal that has fired. The handler's own may remove files that a later attempt has written. */
+  /**
+   * Refuses to start a program, and returns a signal that has fired. If a later attempt has begun, it is at first not
+   * the handler's own signal, because that could trigger a cleanup that removes the later attempt's files.
+   */
   #refuse(name: string): AbortSignal {
     const { signal } = this.#controller;
     const warning = `${name} was not started, because its handler had ended`;
@@ -122,7 +130,10 @@ function jobEnded(): JobEnded {
   return new JobEnded('cancelled', 'the job has ended; await each run() in its handler');
 }
 
-/** A promise such as `run(…).then(…)` is out of our reach. Any other rejection goes back to Node's own handling. */
+/**
+ * Ignores the unhandled rejections that `JobEnded` causes, because the SDK cannot attach a handler to a derived promise
+ * such as `run(…).then(…)`. Any other rejection goes back to Node's own handling.
+ */
 function ignoreJobEnded(reason: unknown): void {
   if (hasCause(reason, JobEnded) || process.listenerCount('unhandledRejection') > 1) return;
   process.off('unhandledRejection', ignoreJobEnded);

@@ -1,6 +1,6 @@
 /**
- * Follows jobs to their outcomes over any number of reconnects. It renews watches after each one, and polls a broker
- * that pushes no outcomes.
+ * Follows jobs to their outcomes over any number of reconnects. It renews the watches after each reconnect, and polls a
+ * broker that pushes no outcomes.
  */
 import { type Envelope, MAX_WATCHED_JOBS, type Push } from '@reelhost/protocol';
 import type { ClientConnection } from './client-connection.js';
@@ -40,7 +40,7 @@ export class JobWatches {
     return job;
   }
 
-  /** Ends the watch of a job that was not enqueued. */
+  /** Ends the watch of a job, and rejects its outcome with `error`. */
   fail(jobId: string, error: unknown): void {
     const job = this.#jobs.get(jobId);
     this.#jobs.delete(jobId);
@@ -64,12 +64,12 @@ export class JobWatches {
     else job?.settle({ state: push.state, error: outcomeError(push.error) });
   }
 
-  /** Asks for all outcomes again. A pending `enqueue` watches its own job. */
+  /** Renews the watches of all jobs, except those with an unanswered `enqueue`, which sets its own watch. */
   renewAll(): void {
     this.renew([...this.#jobs.values()].filter((job) => job.enqueuing === 0).map((job) => job.jobId));
   }
 
-  /** Asks for these outcomes. */
+  /** Watches these jobs, or polls for their outcomes if the broker lacks the extension. */
   renew(jobIds: readonly string[]): void {
     if (!this.#connection.terms.extension) {
       for (const jobId of jobIds) this.poll(jobId);
@@ -111,7 +111,7 @@ export class JobWatches {
 
   #unanswered(jobIds: readonly string[], error: unknown): void {
     this.#event('watch.failed', { reason: String(error) });
-    // After a cut the next connection asks again.
+    // Only a timeout is retried here, because a reconnect renews all watches anyway.
     if (error instanceof BrokerError && error.code === 'request_timeout' && this.#connection.isUp) {
       this.renew(jobIds.filter((jobId) => this.#jobs.has(jobId)));
     }

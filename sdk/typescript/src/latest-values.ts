@@ -1,4 +1,7 @@
-/** A stream in which only the latest value counts. A slow reader skips older values, so at most one is kept for it. */
+/**
+ * Provides a stream in which only the latest value counts. A slow reader skips older values, so at most one is kept for
+ * it.
+ */
 export class LatestValues<T> implements AsyncIterable<T> {
   readonly #readers = new Set<{ value: T | undefined; wake: (() => void) | undefined }>();
   readonly #onIdle: (() => void) | undefined;
@@ -25,7 +28,7 @@ export class LatestValues<T> implements AsyncIterable<T> {
     }
   }
 
-  /** No more values; with a failure, readers throw it after the last value. */
+  /** Ends the stream. If `failure` is given, readers throw it after the last value. */
   end(failure?: unknown): void {
     if (this.#ended) return;
     this.#ended = true;

@@ -207,8 +207,8 @@ export class Link {
     for (let payload = reader.next(); payload !== undefined; payload = reader.next()) {
       const read = readEnvelope(payload, JSON_LIMITS_EXTENSION);
       if (!read.ok) {
-        const farewell = farewellOf(payload);
-        if (farewell !== undefined) return this.input({ type: 'lost', reason: farewell });
+        const closingError = closingErrorOf(payload);
+        if (closingError !== undefined) return this.input({ type: 'lost', reason: closingError });
         this.#violated(`a frame of the broker is not readable: ${read.fault.reason}`);
         return;
       }
@@ -229,7 +229,7 @@ export class Link {
 }
 
 /** Reads the error without a request id that a broker sends before it disconnects. Undefined for other messages. */
-function farewellOf(payload: Uint8Array): BrokerError | undefined {
+function closingErrorOf(payload: Uint8Array): BrokerError | undefined {
   try {
     const { type, error } = JSON.parse(Buffer.from(payload).toString('utf8')) as { type?: unknown; error?: unknown };
     const { code, message } = (error ?? {}) as { code?: unknown; message?: unknown };

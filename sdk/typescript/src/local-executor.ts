@@ -1,9 +1,10 @@
 /**
- * An executor on its connection: registers tasks, receives orders, stops in order.
+ * Implements an executor's side of the connection: it registers tasks, receives jobs and stops gracefully.
  *
- * Order for one job: `execute` → `started` → handler → `succeeded` or `failed`, resent until the broker accepts it.
- * Order for one connection: `hello` with all unfinished executions → stop those that the broker does not want → send
- * kept reports → register tasks → ready. executor-runs.ts runs the handlers, link.ts has the socket.
+ * The sequence for one job is `execute` → `started` → handler → `succeeded` or `failed`, resent until the broker
+ * accepts it. The sequence for one connection is `hello` with all unfinished executions → stop those that the broker
+ * does not want → send the kept reports → register tasks → ready. executor-runs.ts runs the handlers, and link.ts owns
+ * the socket.
  */
 import {
   type Envelope,
@@ -18,7 +19,7 @@ import {
 } from '@reelhost/protocol';
 import { TAY_VALUE_LIMITS } from '@reelhost/protocol/internal';
 import { Deferred } from './deferred.js';
-import { BrokerError, PASSING_REFUSALS } from './errors.js';
+import { BrokerError, TEMPORARY_REFUSALS } from './errors.js';
 import { stderrLog } from './event-log.js';
 import type { EventListener, Executor, ExecutorOptions, ExecutorState } from './executor.js';
 import { ExecutorRuns } from './executor-runs.js';
@@ -39,7 +40,8 @@ export const DEFAULT_STOP_GRACE_MS = 10_000;
 /** How long a handler may take to end after its abort signal, in milliseconds. */
 export const DEFAULT_ABORT_GRACE_MS = 10_000;
 /**
- * How long `stop` then waits until the broker has accepted all reports, in milliseconds. Never longer than its grace.
+ * How long `stop` waits, after the jobs have ended, for the broker to accept all reports, in milliseconds. A shorter
+ * grace period shortens this wait too, and a restart waits longer.
  */
 const REPORT_GRACE_MS = 1_000;
 
@@ -74,7 +76,10 @@ export class LocalExecutor implements Executor, LinkOwner {
   #helloId = '';
   #lastRequest = 0;
   #isRestarting = false;
-  /** The task whose removal has left this executor without any. The broker may have missed it. */
+  /**
+   * The task whose removal has left this executor without any. The removal is repeated after a reconnect, because the
+   * broker may have missed it.
+   */
   #lastRemoved: string | undefined;
 
   constructor(options: ExecutorOptions) {
@@ -185,12 +190,13 @@ export class LocalExecutor implements Executor, LinkOwner {
   #sendRemoval(key: string): void {
     const { tasks, limits } = this.#runs;
     this.#sendTaskKeys('unregister_tasks', [key]);
-    // Otherwise this looks like a stop, through which the broker keeps an executor's ops.
+    // Without an empty registration, removing the last task looks like a stop, during which the broker keeps the
+    // executor's ops.
     if (tasks.size === 0 && limits.extension)
       this.#link.send(encode('register_tasks', this.#requestId(), { tasks: [] }));
   }
 
-  // The link's owner.
+  // The methods of `LinkOwner` follow.
 
   greet(): void {
     const { entries, effects } = this.#runs.table.resume(MAX_RESUME_ENTRIES);
@@ -295,7 +301,7 @@ export class LocalExecutor implements Executor, LinkOwner {
   #refused(what: string, envelope: Envelope): void {
     const { code, message, reason } = readWireError(envelope);
     const error = new BrokerError(code, `the broker refused ${what}: ${message ?? reason ?? code}`);
-    this.#link.input({ type: 'refused', retryable: PASSING_REFUSALS.has(code), reason: error });
+    this.#link.input({ type: 'refused', retryable: TEMPORARY_REFUSALS.has(code), reason: error });
   }
 
   #isGreeted(): boolean {
@@ -306,9 +312,9 @@ export class LocalExecutor implements Executor, LinkOwner {
   #sendTaskKeys(type: 'register_tasks' | 'unregister_tasks', keys: readonly string[]): string[] {
     const sent: string[] = [];
     const declare = type === 'register_tasks' && this.#runs.limits.extension;
-    const most = this.#runs.limits.maxTasksPerMessage;
-    for (let at = 0; at < keys.length; at += most) {
-      const tasks = keys.slice(at, at + most).sort();
+    const perMessage = this.#runs.limits.maxTasksPerMessage;
+    for (let at = 0; at < keys.length; at += perMessage) {
+      const tasks = keys.slice(at, at + perMessage).sort();
       const declarations: JsonObject = {};
       for (const key of tasks) {
         const task = this.#runs.tasks.get(key);

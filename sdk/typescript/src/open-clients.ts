@@ -12,10 +12,10 @@ export interface OpenClient {
 
 const CHECK_INTERVAL_MS = 100;
 
-/** Each client adds and removes itself. */
+/** The open clients of this process. Each client adds and removes itself. */
 export const openClients: Set<OpenClient> = new Set();
 
-/** Applies to the clients that are open now. */
+/** Lets the process exit despite the clients that are open now, unless the program awaits a push from one of them. */
 export function unrefOpenClients(): void {
   for (const client of openClients) client.unref();
   process.off('beforeExit', stayWhileAwaited).on('beforeExit', stayWhileAwaited);

@@ -1,9 +1,9 @@
-/** Asks the broker for the outcome of a dependency that did not fit into the order. */
+/** Fetches the outcome of a dependency from the broker, if it did not fit into the `execute` message. */
 import { BrokerClient } from './client.js';
 import type { JobOutcome } from './client-views.js';
 import type { OutcomeFetcher } from './dependency.js';
 
-/** Long enough for a restart of the broker. */
+/** The connect timeout, which is long enough for a restart of the broker. */
 const CONNECT_WITHIN_MS = 30_000;
 
 /** Fetches one outcome at a time, so that an executor takes one more connection at most. */

@@ -7,7 +7,7 @@ const FIRST_PAUSE_MS = 20;
 const LONGEST_PAUSE_MS = 1_000;
 const REPEATABLE = { repeatable: true };
 
-/** Asks until the job is finished; undefined when `done` returns true first. @throws BrokerError */
+/** Polls until the job has ended. Resolves with undefined if `done` returns true first. @throws BrokerError */
 export async function pollOutcome(
   connection: ClientConnection,
   jobId: string,

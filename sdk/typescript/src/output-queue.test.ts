@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { MAX_UNSENT_BYTES, OutputQueue } from './output-queue.js';
 
-test('while the broker is away, the first and the last output stay, each at its offset', () => {
+test('while the broker is disconnected, the first and the last output stay, each at its offset', () => {
   const queue = new OutputQueue();
   const mib = 2 ** 20;
   for (let count = 0; count < 100; count++) queue.add('stdout', Buffer.alloc(mib, count));

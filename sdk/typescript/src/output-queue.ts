@@ -1,7 +1,7 @@
 /**
- * The output of one execution on its way to the broker. One batch is in flight at a time, and what is printed meanwhile
- * forms the next. Chunks stay until the broker has accepted them, so a reconnect loses nothing. A handler never waits:
- * over the limit the middle is dropped, and the offsets show the broker the gap.
+ * Buffers the output of one execution on its way to the broker. One batch is in flight at a time, and what is printed
+ * meanwhile forms the next. Chunks stay until the broker has accepted them, so a reconnect loses nothing. A handler
+ * never waits: over the limit the middle is dropped, and the offsets show the broker the gap.
  */
 
 export type OutputStream = 'stdout' | 'stderr';
@@ -9,15 +9,15 @@ export type OutputStream = 'stdout' | 'stderr';
 export interface OutputChunk {
   readonly stream: OutputStream;
   readonly offset: number;
-  /** Only the first `length` bytes count. */
+  /** The chunk's bytes. Only the first `length` of them are valid. */
   buffer: Buffer;
   length: number;
 }
 
 export const MAX_UNSENT_BYTES = 32 * 1024 ** 2;
-/** In base64 it fits into the smallest frame that a broker may have. */
+/** The size of a chunk, which in base64 fits into the smallest frame limit that a broker may have. */
 const CHUNK_BYTES = 32_768;
-/** What a chunk costs beside its bytes. */
+/** The memory that each chunk is assumed to need in addition to its bytes. */
 const OVERHEAD_BYTES = 256;
 
 export class OutputQueue {
@@ -59,12 +59,12 @@ export class OutputQueue {
     return chunks;
   }
 
-  /** The broker has answered all that was sent. */
+  /** Discards the sent chunks, once the broker has answered them all. */
   answered(): void {
     [this.#sent, this.awaited] = [[], undefined];
   }
 
-  /** The connection ended: what was in flight must be sent again. */
+  /** Queues the chunks in flight again, after the connection has ended. */
   rewind(): void {
     this.#unsent = this.#sent.concat(this.#unsent);
     this.#unsentBytes = weightOf(this.#unsent);

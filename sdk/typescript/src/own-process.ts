@@ -1,6 +1,6 @@
 /**
- * What tells this process, and the programs that it starts, from all others. A name and a pid do not: every container
- * may have a `worker-1` with pid 1. See docs/reference/local-protocol.md, Identity.
+ * Identifies this process and the programs that it starts. A name and a pid are not enough, because every container may
+ * have a `worker-1` with pid 1. See "Identity" in docs/reference/local-protocol.md.
  */
 import { readFileSync, readlinkSync } from 'node:fs';
 
@@ -12,7 +12,7 @@ function ownInstanceId(): string {
   return instanceId;
 }
 
-/** The fields of `hello` that identify this process. A `suffix` tells its executors of one name apart. */
+/** The fields of `hello` that identify this process. `suffix` distinguishes its executors that have the same name. */
 export function processFields(suffix = ''): { pid: number; pid_namespace: string | undefined; instance_id: string } {
   return { pid: process.pid, pid_namespace: pidNamespace(), instance_id: ownInstanceId() + suffix };
 }
@@ -33,6 +33,7 @@ export function guardEnvironment(): { REELHOST_OWNER: string } {
 /** A value of `REELHOST_OWNER` for one program. Its descendants inherit it, also when they leave its group. */
 export function nextProgramMarker(keepDaemons: boolean): string {
   programs += 1;
-  // The broker would keep the resources of a dead executor for as long as a daemon's marker begins with its id.
+  // A daemon's marker has a prefix, because the broker keeps a dead executor's resources as long as the marker of any
+  // process begins with that executor's id.
   return `${keepDaemons ? 'daemon:' : ''}${ownInstanceId()}:${programs}:`;
 }

@@ -10,7 +10,7 @@ export type OutputSink = (stream: OutputStream, bytes: Uint8Array) => void;
 const sinks = new AsyncLocalStorage<OutputSink | undefined>();
 let isInstalled = false;
 
-/** Without a sink nothing is copied, even inside a handler. */
+/** Runs `work`, and copies what it prints to `sink`. Without a sink nothing is copied, even inside a handler. */
 export function printingTo<T>(sink: OutputSink | undefined, work: () => T): T {
   if (sink !== undefined && !isInstalled) install();
   return isInstalled ? sinks.run(sink, work) : work();

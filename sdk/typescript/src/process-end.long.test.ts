@@ -53,7 +53,7 @@ describe.concurrent('an executor', { timeout: 120_000 }, () => {
     await says('killed sh');
   });
 
-  it('serves on, and exits, beside a loop of a failed job that retries every error', async () => {
+  it('keeps serving, and can exit, while a failed job retries every error in a loop', async () => {
     const { child, exitCode } = await start(`
       async function insist(run) {
         for (;;) try { return await run(['sleep', '600']); } catch {}
@@ -140,7 +140,7 @@ describe.concurrent('an executor', { timeout: 120_000 }, () => {
 });
 
 // Its exclusive job would wait for those of the other tests.
-it('keeps the resources of a success for a short program, and leaves a server running', async () => {
+it('keeps the resources after a success until a short program ends, and leaves a server running', async () => {
   const { cwd, says } = await start(`
       function loads(_, { run }) {
         run(['sh', '-c', 'sleep 0.3; : >short']);

@@ -5,10 +5,16 @@ import type { EventListener, Executor } from './executor.js';
 import { hostSettings } from './host-settings.js';
 import { unrefOpenClients } from './open-clients.js';
 
-/** Exits with 0 at the end of its input. A signal to the whole group is for the executor. */
+/**
+ * A shell script that exits with 0 at the end of its input. It ignores stop signals, because a signal to the whole
+ * process group is meant for the executor.
+ */
 const READ_TO_END = "trap '' HUP INT TERM; while read -r _; do :; done";
 
-/** A launcher such as `node --watch` forwards the signal that the terminal has also sent. Both count as one. */
+/**
+ * Signals within this time count as one, because a launcher such as `node --watch` forwards the signal that the
+ * terminal has also sent.
+ */
 const SAME_SIGNAL_MS = 500;
 /** How long cleanup code may take before the executor warns that its process is still there. */
 const LINGERING_MS = 3_000;
@@ -36,10 +42,11 @@ export async function runWithProcess(executor: Executor, event: EventListener): 
   };
   // In a worker thread, `process.stdin` is an empty stream of its own.
   const isWatched = process.getBuiltinModule('node:worker_threads').isMainThread && (isHandedOver || isPipe(0));
-  // Outside `up` the program may read data from its standard input. A read that has begun needs its descriptor too.
+  // Keep the descriptor outside `up`, where the program may read its standard input, and if a read has already begun.
   if (isWatched && hostSettings().name !== undefined && process.stdin.readableFlowing === null) handOverStdin();
   process.on('SIGTERM', stop).on('SIGINT', stop);
-  // Under `up` there is no terminal to lose. systemd adds SIGHUP to its SIGTERM, and that would turn the stop into a crash.
+  // Ignore SIGHUP under `up`, where there is no terminal to lose. systemd sends it along with SIGTERM, and it would
+  // turn the stop into a crash.
   const ignore = (): void => undefined;
   if (hostSettings().name !== undefined) process.on('SIGHUP', ignore);
   if (isWatched) {
@@ -60,12 +67,18 @@ export async function runWithProcess(executor: Executor, event: EventListener): 
   }
 }
 
-/** `reelhost stop --now` sends two SIGTERMs in quick succession, and means both. */
+/**
+ * Whether a signal only duplicates the first one. A second SIGTERM under `up` never does, because `reelhost stop --now`
+ * deliberately sends two in quick succession.
+ */
 function isRepeat(signal: NodeJS.Signals | undefined, sinceFirstMs: number): boolean {
   return sinceFirstMs < SAME_SIGNAL_MS && !(signal === 'SIGTERM' && hostSettings().name !== undefined);
 }
 
-/** An idle executor may have stopped before the repeat arrives, which would then kill the program's cleanup code. */
+/**
+ * Ignores SIGINT briefly. An idle executor may stop before a duplicate of the signal arrives, which would then kill the
+ * process during its cleanup.
+ */
 function ignoreRepeatedInterrupt(): void {
   const ignore = (): void => undefined;
   process.on('SIGINT', ignore);
@@ -85,7 +98,7 @@ function handOverStdin(): void {
   shell.on('error', () => undefined).unref();
   if (shell.pid === undefined) return;
   closeSync(0);
-  // It gets the lowest free number.
+  // /dev/null becomes descriptor 0, because `open` returns the lowest free number.
   openSync('/dev/null', 'r');
   isHandedOver = true;
   // The stream still takes its descriptor for a pipe, and libuv aborts the process if it must poll /dev/null.
@@ -93,7 +106,7 @@ function handOverStdin(): void {
   shell.once('exit', (code) => code === 0 && process.stdin.push(null));
 }
 
-/** Whether a parent can hold the other end. That is not so for a file, a terminal or /dev/null. */
+/** Whether a descriptor is a pipe or socket, whose other end a parent can hold, unlike a file or a terminal. */
 function isPipe(descriptor: number): boolean {
   try {
     const stat = fstatSync(descriptor);

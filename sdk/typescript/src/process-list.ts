@@ -7,14 +7,17 @@ export interface ListedProcess {
   readonly pid: number;
   readonly group: number;
   readonly parent?: number;
-  /** The ps of macOS tells it only for the leader of a session. */
+  /** The process's session id. The ps of macOS reveals it only for the leader of a session. */
   readonly session?: number | undefined;
   readonly name: string;
-  /** False for another user's process, and on macOS for Apple's own programs. */
+  /**
+   * Whether the process's environment has a variable that starts with this text. Always false for another user's
+   * process, and on macOS for Apple's own programs.
+   */
   hasVariable(beginning: string): boolean;
 }
 
-/** Undefined if that is unknown: /proc has the pids of another namespace, or ps has failed. */
+/** Lists the processes. Returns undefined if /proc has the pids of another namespace, or if ps or the listing fails. */
 export function listProcesses(): ListedProcess[] | undefined {
   const self = orElse(() => readlinkSync('/proc/self'), undefined);
   if (self === undefined) return orElse(listedByPs, undefined);
@@ -22,7 +25,10 @@ export function listProcesses(): ListedProcess[] | undefined {
   return orElse(() => readdirSync('/proc').flatMap((name) => (Number(name) > 1 && living(+name)) || []), undefined);
 }
 
-/** `-E` appends the environment to the command. Linux's ps rejects it. The column `ucomm` would not escape a newline. */
+/**
+ * Lists the processes with the ps of macOS. Its `-E`, which Linux's ps rejects, appends the environment to the command.
+ * The column `ucomm` is not used, because it does not escape a newline.
+ */
 function listedByPs(): ListedProcess[] {
   const lines = ps('-A', '-E', '-o', 'pid=,ppid=,pgid=,state=,command=').split('\n');
   return lines.flatMap((line) => {
@@ -39,7 +45,10 @@ function listedByPs(): ListedProcess[] {
   });
 }
 
-/** An argument may look like a variable. Empty if the process has ended or started another program meanwhile. */
+/**
+ * Returns the environment part of a line of `ps -E`, without the arguments, which may look like variables. It is empty
+ * if the process has ended or started another program meanwhile.
+ */
 function afterArguments(pid: string, command: string): string {
   const words = orElse(() => ps('-p', pid, '-o', 'command=').slice(0, -1), undefined);
   return words !== undefined && command.startsWith(words) ? command.slice(words.length) : '';
@@ -70,14 +79,14 @@ function living(pid: number): ListedProcess | undefined {
   };
 }
 
-/** Empty if the process has ended or belongs to another user. */
+/** Reads a process's file in /proc. The result is empty if the process has ended or the file is not readable. */
 function read(pid: number, file: string): string {
   return orElse(() => readFileSync(`/proc/${pid}/${file}`, 'utf8'), '');
 }
 
-export function orElse<T>(ask: () => T, otherwise: T): T {
+export function orElse<T>(attempt: () => T, otherwise: T): T {
   try {
-    return ask();
+    return attempt();
   } catch {
     return otherwise;
   }

@@ -1,6 +1,6 @@
 /**
- * Finds and signals the processes of a program: its process group, and all with its marker in their environment. Where
- * processes cannot be listed, the group stands for its members.
+ * Finds and signals the processes of a program: its process group, and every process that has its marker in the
+ * environment. Where processes cannot be listed, the group stands for its members.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { type ListedProcess, listProcesses, orElse } from './process-list.js';
@@ -13,10 +13,16 @@ export class ProcessTree {
   readonly #group: number;
   readonly #marker: string;
   readonly #keepDaemons: boolean;
-  /** The program's group, and those of the steps that got a signal: it may end their parents first. */
+  /**
+   * The program's process group, and the groups of the descendants that have been signalled. Those are remembered
+   * because a signal may end their parents first, after which they would look like daemons.
+   */
   readonly #ownGroups: Set<number>;
 
-  /** The group's leader also leads a session. With `keepDaemons`, only a step counts outside the group. */
+  /**
+   * The leader of `group` must also lead a session. With `keepDaemons`, a process outside the group counts only if it
+   * descends from the group within that session.
+   */
   constructor(group: number, marker: string, keepDaemons = false) {
     this.#group = group;
     this.#marker = marker;
@@ -48,7 +54,7 @@ export class ProcessTree {
     const until = performance.now() + KILL_WITHIN_MS;
     for (let dying = this.send('SIGKILL'); dying.length > 0 && performance.now() < until; ) {
       await wait(POLL_INTERVAL_MS);
-      // A dying process has no environment any more, but may still hold a GPU.
+      // Track killed processes by pid, because a dying process has no environment any more but may still hold a GPU.
       const living = new Set(listProcesses()?.map(({ pid }) => pid));
       dying = [...new Set([...dying.filter((pid) => living.has(pid)), ...this.send('SIGKILL')])];
     }
@@ -62,7 +68,10 @@ export class ProcessTree {
     return this.#keepDaemons ? marked.filter((listed) => this.#isStep(listed, all)) : marked;
   }
 
-  /** Whether its parents lead to the group, as under `timeout`. A daemon has another session, or is an orphan. */
+  /**
+   * Whether a process descends from the program's group within its session, as a command under `timeout` does. A daemon
+   * does not, because it has another session or is an orphan.
+   */
   #isStep({ group, session = this.#group, parent }: ListedProcess, all: readonly ListedProcess[]): boolean {
     if (session !== this.#group) return false;
     if (this.#ownGroups.has(group)) return true;

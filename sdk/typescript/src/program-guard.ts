@@ -1,7 +1,8 @@
 /**
- * The guard of the built-in executors, whose cleanup needs JavaScript: they also remove containers. It is a process in a
- * session of its own. It learns of each process group through its standard input, and kills the groups that are left
- * when that input ends. Programs run without it if it cannot be started. `run` uses shell-guard.ts instead.
+ * Runs the guard of the built-in executors, whose cleanup needs JavaScript because it also removes containers. The
+ * guard is a process in a session of its own. It reads each process group from its standard input, and kills the
+ * remaining groups when that input ends. If the guard cannot be started, programs run without it. `run` uses
+ * shell-guard.ts instead.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,8 +11,8 @@ import { guardEnvironment } from './own-process.js';
 import { type ShellGuard, startGuard } from './shell-guard.js';
 
 /**
- * Reads lines: `+GROUP MARKER` and `-GROUP`. It stands here as text, so that it also works in a bundle.
- * SIGUSR1 would open Node's debugger to every local user.
+ * The guard's program, which reads the lines `+GROUP MARKER` and `-GROUP`. It is a string, so that it also works in a
+ * bundle. It ignores SIGUSR1, which would open Node's debugger to every local user.
  */
 const PROGRAM = `
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR1']) process.on(signal, () => {});
@@ -32,13 +33,13 @@ process.stdin.on('error', () => {}).on('data', (chunk) => {
   for (const group of groups.keys()) try { process.kill(-group, 'SIGKILL'); } catch {}
 });`;
 
-/** Gets the start and the end of each program. */
+/** The handle to a guard, which is notified of the start and the end of each program. */
 export interface ProgramGuard {
-  /** Starts it if it does not run; resolves when it runs or has failed to start. */
+  /** Starts the guard unless it is running. Resolves when it runs or has failed to start. */
   start(): Promise<void>;
   watch(leader: number, marker: string): void;
   release(leader: number): void;
-  /** Lets it end for good: it kills whatever is still listed. Resolves when it is gone. */
+  /** Stops the guard permanently, which kills the groups that it still watches. Resolves when the guard has exited. */
   stop(): Promise<void>;
   readonly alive: boolean;
 }
@@ -67,7 +68,7 @@ export function createProgramGuard(...sweeper: readonly string[]): ProgramGuard 
     (started.stdin as Socket).on('error', () => undefined).unref?.();
     started.once('exit', (_code, signal) => {
       child = undefined;
-      // One that failed by itself would fail again, in a loop.
+      // Restart only a guard that a signal has killed. A guard that failed by itself would fail again, in a loop.
       if (signal !== null && watched.size > 0) start().catch(() => undefined);
     });
     for (const [leader, marker] of watched) watch(leader, marker);
@@ -115,7 +116,7 @@ export function guardGroup(launch: () => ChildProcess): ChildProcess {
   }
 }
 
-/** The group has ended. */
+/** Stops the guard of a process group that has ended. */
 export function releaseGroup(group: number): void {
   guards.get(group)?.stop();
   guards.delete(group);

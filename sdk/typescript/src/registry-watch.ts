@@ -43,7 +43,7 @@ export class RegistryWatch {
     this.#values?.end();
   }
 
-  /** Asks again, on a new connection. */
+  /** Subscribes to the registry if `begin` has been called. Call it after each reconnect. */
   renew(): void {
     if (this.#values === undefined) return;
     if (!this.#connection.terms.extension) {
@@ -53,7 +53,7 @@ export class RegistryWatch {
     const updates = this.#updates;
     void this.#connection.request('watch_registry', {}, { repeatable: false }).then(
       (reply) => {
-        // A later push in the same read is handled before this callback, and is newer.
+        // Drop the reply if a push has arrived meanwhile. A push in the same read is newer, but is handled first.
         if (this.#updates === updates) this.push(readRuntimes(reply));
       },
       (error: unknown) => this.#event('watch_registry.failed', { reason: String(error) }),

@@ -1,13 +1,16 @@
-/** Why one request of a client fails while its connection goes on. */
+/** Builds the errors that fail a single request of a client while its connection stays open. */
 import { checkJson, type Envelope, readWireError } from '@reelhost/protocol';
 import { TAY_JSON_LIMITS } from '@reelhost/protocol/internal';
 import { BrokerError } from './errors.js';
 import type { ConnectionTerms } from './hello-reply.js';
 
-/** In UTF-8, for one UTF-16 code unit. */
+/** The maximum number of UTF-8 bytes for one UTF-16 code unit. */
 const MAX_BYTES_PER_CHARACTER = 3;
 
-/** The error for a request that would end the connection, and each new one on which it is repeated. */
+/**
+ * Returns the error for a request that exceeds the broker's limits, or undefined. Sending such a request would end the
+ * connection, and each new connection on which it is repeated.
+ */
 export function sendError(text: string, { maxFrameBytes, extension }: ConnectionTerms): BrokerError | undefined {
   if (text.length * MAX_BYTES_PER_CHARACTER > maxFrameBytes && Buffer.byteLength(text) > maxFrameBytes) {
     const size = `the request has ${Buffer.byteLength(text)} bytes, but max_frame_bytes is ${maxFrameBytes}`;

@@ -1,6 +1,6 @@
 /**
- * One run of a handler: its abort signal, its time limit, its progress, and the report it ends with.
- * It ends exactly once, even if the handler throws a string, returns a value that is not JSON, or never ends.
+ * Runs a handler once, and manages its abort signal, its time limit, its progress and its final report. A run ends
+ * exactly once, even if the handler throws a string, returns a value that is not JSON, or never ends.
  */
 
 import {
@@ -41,19 +41,21 @@ export interface RunHooks {
   /** Whether the executor has begun to stop. */
   isStopping?(): boolean;
   readonly fetchOutcome: OutcomeFetcher;
-  /** The outcome, while programs of the job still keep its slot and resources. `ended` repeats it. */
+  /** Receives the outcome early, while programs of the job still keep its slot and resources. `ended` repeats it. */
   decided?(report: Report): void;
   ended(report: Report): void;
   log(level: keyof JobLog, message: string): void;
   /** Undefined if the job's output is not kept. */
   readonly output?: OutputSink | undefined;
-  /** The handler ignores its abort signal. `abandon` ends the run without it. */
+  /**
+   * Called if the handler ignores its abort signal. Returning `abandon` ends the run without waiting for the handler.
+   */
   stuck(cause: AbortCause, graceMs: number): 'abandon' | 'wait';
 }
 
 /**
- * How long a handler may take to end when the executor stops, in milliseconds. `reelhost up` kills an executor 5 s after
- * its grace period. This and the last replies must fit in.
+ * How long a handler may take to end when the executor stops, in milliseconds. `reelhost up` kills an executor 5 s
+ * after its grace period. This time and the wait for the broker's last replies must fit into those 5 s.
  */
 export const STOPPING_GRACE_MS = 3_000;
 /** How long the programs of a handler that has failed may go on: enough for a cleanup that it has not awaited. */
@@ -77,9 +79,9 @@ export function holdsResources(order: Execute): boolean {
   return order.uses !== undefined || order.exclusive === true;
 }
 
-/** A handler at work. */
+/** One run of a handler. */
 export class Run {
-  /** Made when somebody needs it, because it costs as much as the rest of a quick job. */
+  /** The abort controller is created on first use, because it costs as much as the rest of a quick job. */
   #controller: AbortController | undefined;
   readonly #order: Execute;
   readonly #graceMs: number;
@@ -91,7 +93,7 @@ export class Run {
   #heldLeftMs: number | undefined;
   #progressTimer: NodeJS.Timeout | undefined;
   #progress: ProgressReport | undefined;
-  /** The latest report, once the work has been held. */
+  /** The latest progress report, if the work has ever been held. `repeatHold` sends it again after a reconnect. */
   #sinceHeld: ProgressReport | undefined;
   #leftovers: Succeeded['leftovers'];
   #programs: JobPrograms | undefined;
@@ -131,7 +133,8 @@ export class Run {
     if (this.#programs !== undefined) {
       // A program that was not awaited may still be writing the result.
       if (this.#hasSucceeded()) await this.#programs.leave(holdsResources(this.#order) ? LEFTOVER_GRACE_MS : 0);
-      // Whoever reacts to a failure must not meet its programs. A success may have been cancelled during its wait.
+      // End the programs before a failure is reported, so that whatever reacts to it does not meet them. The check is
+      // repeated because the job may have been cancelled during the wait above.
       if (!this.#hasSucceeded()) await this.#programs.end(FAILED_GRACE_MS);
     }
     this.#end(this.#withLeftovers(report));
@@ -159,7 +162,7 @@ export class Run {
     this.#cancelDeadline = awakeClock.after(ms, () => this.abort('timeout'));
   }
 
-  /** The time limit waits while the work stands still, here and at the broker. */
+  /** Pauses or resumes the time limit. It does not count while the work is held, neither here nor at the broker. */
   #hold(isHeld: boolean): void {
     const leftMs = this.#heldLeftMs;
     if (isHeld === (leftMs !== undefined)) return;
@@ -183,7 +186,7 @@ export class Run {
   abort(cause: AbortCause): void {
     if (this.#cause !== undefined || this.#ended) return;
     if (!this.#isDecided && cause !== 'not_wanted') this.#decide();
-    // The programs of a success may be meant to stay.
+    // These causes do not end the programs of a handler that has succeeded, because they may be meant to keep running.
     if (this.#hasSucceeded() && (cause === 'timeout' || cause === 'not_wanted')) return;
     this.#cause = cause;
     const [code, message] = REASONS[cause];
@@ -203,7 +206,10 @@ export class Run {
     return this.#controller;
   }
 
-  /** A program that outlives its handler has no say in the outcome. */
+  /**
+   * Handles a program that a shutdown may have ended, and returns whether that affects the job. It does not once the
+   * handler has ended, or if the executor is not stopping.
+   */
   #interrupt(when: InterruptWhen): boolean {
     if (this.#handlerEnd !== undefined || this.#hooks.isStopping?.() !== true) return false;
     this.#hasLostProgram = true;
@@ -286,7 +292,7 @@ export class Run {
     if (this.#progressTimer === undefined) this.#flushProgress();
   }
 
-  /** After a reconnect, the broker must learn whether the work is still held, or the job could time out meanwhile. */
+  /** Tells the broker after a reconnect whether the work is still held, because the job could otherwise time out. */
   repeatHold(): void {
     // An early outcome may have been lost with the connection too.
     if (this.#isDecided) this.#decide();

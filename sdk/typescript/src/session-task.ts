@@ -1,6 +1,6 @@
 /**
- * Adds single ops to the media sessions of a gateway. Other executors serve the other ops of these sessions.
- * docs/reference/local-protocol.md, Ops have owners and Behind the gateway.
+ * Adds single ops to the media sessions of a gateway. Other executors serve the other ops of these sessions. See "Ops
+ * have owners" and "Behind the gateway" in docs/reference/local-protocol.md.
  */
 import { type JsonObject, readSessionOrder, type SessionOrder } from '@reelhost/protocol';
 import { TaskError } from './errors.js';
@@ -12,7 +12,7 @@ export type SessionOp = TaskHandler | TaskDefinition;
 /** The ops of each job type, e.g. `{ 'video.compile': { waveform } }`. */
 export type SessionOps = Readonly<Record<string, Readonly<Record<string, SessionOp>>>>;
 
-/** A task that serves only these ops. @throws TypeError for an op of the protocol */
+/** A task that serves only these ops. @throws TypeError for `close`, which the protocol reserves */
 export function sessionTask(ops: Readonly<Record<string, SessionOp>>): TaskDefinition {
   if (Object.hasOwn(ops, 'close')) {
     throw new TypeError('the op "close" ends the session and belongs to the protocol; choose another name');

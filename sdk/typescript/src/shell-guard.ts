@@ -1,9 +1,12 @@
-/** Ends a program and its children when this process is killed. Another executor may already run the same job again. */
+/**
+ * Ends a program and its children when this process is killed, because another executor may already run the same job
+ * again.
+ */
 import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { guardEnvironment } from './own-process.js';
 
-/** A copy of sdk/go/guard.sh. It is text so that a bundle has it too. */
+/** A copy of sdk/go/guard.sh. It is a string, so that it is also part of a bundle. */
 export const GUARD_SCRIPT: string = `#!/bin/sh
 # Kills a job's programs when their executor dies. See "Guard" in reelhost's docs/reference/executor-sdks.md.
 trap '' HUP INT QUIT TERM USR1 USR2 ALRM PIPE TSTP TTIN TTOU
@@ -73,11 +76,12 @@ export interface ShellGuard {
 }
 
 /**
- * Starts a shell that reads a pipe from this process, and kills the program if that ends before `stop`. Call it before
- * the program starts. Until `watch`, the guard finds the program and its group by the marker. In an image without a
- * shell, programs run unguarded.
- * Where daemons are kept, a command under `timeout` whose parent a cancel has ended looks like a daemon, and survives.
- * In Go, so does one whose program is `timeout` itself.
+ * Starts a shell that reads a pipe from this process, and kills the program if the pipe closes before `stop`. Call this
+ * before the program starts. Until `watch`, the guard finds the program and its group by the marker. In an image
+ * without a shell, programs run unguarded.
+ *
+ * With `keepDaemons`, a command under `timeout` survives if a cancel has ended its parent, because it then looks like a
+ * daemon. In the Go SDK it also survives if the job's program is `timeout` itself.
  */
 export function startGuard(marker: string): ShellGuard {
   const shell = spawn('/bin/sh', ['-c', GUARD_SCRIPT, 'reelhost-guard'], {

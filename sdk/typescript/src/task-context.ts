@@ -1,4 +1,4 @@
-/** What a handler knows of its job, and what it can do with it. */
+/** Builds the context through which a handler reads its job's details, reports progress and runs programs. */
 import type { Execute, ProgressReport } from '@reelhost/protocol';
 import type { LeftoverPeriod } from '@reelhost/protocol/internal';
 import { type CommandInput, type CommandResult, runCommand } from './command.js';
@@ -23,7 +23,7 @@ export interface TaskContext {
   readonly jobId: string;
   readonly executionId: string;
   readonly task: string;
-  /** Counts from 1. Always 1 without the extension. */
+  /** The number of this attempt, counted from 1. It is always 1 with a broker without the extension. */
   readonly attempt: number;
   /** The job's priority when it started. Undefined for 0, and from a broker before 0.7.0. */
   readonly priority?: number | undefined;
@@ -45,7 +45,9 @@ export interface TaskContext {
   readonly sessionId?: string;
   /** The directory of the session, absolute. Everything in it is removed when the session closes. */
   readonly sessionDir?: string;
-  /** The same directory, as a place that no path leads out of. @throws TaskError if the job has no session */
+  /**
+   * The session's directory as a `Workspace`, which confines paths to it. @throws TaskError if the job has no session
+   */
   readonly workspace: Workspace;
   readonly timeoutMs: number;
   /** The broker's version and limits when the job started. */
@@ -67,15 +69,15 @@ export interface TaskContext {
    */
   run(argv: readonly string[], options?: CommandInput): Promise<CommandResult>;
   /**
-   * For a handler that starts a script without `run`: says when the script's processes outlived it. The broker then
-   * fails the job if the script has not waited for a step.
+   * For a handler that starts a script without `run`: reports the period in which the script's child processes outlived
+   * the script. The broker then fails the job if the script has not waited for a step.
    */
   readonly noteLeftovers?: ((period: LeftoverPeriod) => void) | undefined;
   /** The exact JSON text of the arguments, e.g. for integers beyond 2^53. */
   readonly rawArgs: string;
 }
 
-/** How a context learns of its run. */
+/** What a run provides to its context. */
 export interface ContextSource {
   readonly order: Execute;
   readonly terms: ConnectionTerms;
@@ -89,7 +91,7 @@ export interface ContextSource {
   readonly noteLeftovers?: TaskContext['noteLeftovers'];
 }
 
-/** Makes the context of a run. Handlers may take its members apart, except `reason`, which changes. */
+/** Makes the context of a run. Handlers may destructure its members, except `reason`, which changes. */
 export function taskContext(source: ContextSource): TaskContext {
   const { order, terms, signal, reason, progress, log, output, fetchOutcome, noteLeftovers } = source;
   const { session_id: sessionId } = order;
@@ -153,7 +155,7 @@ export function taskContext(source: ContextSource): TaskContext {
   };
 }
 
-/** The job's id replaces one that this process has inherited, but not one that the handler names. */
+/** Adds `REELHOST_JOB_ID`. It replaces a value that this process has inherited, but not one that the handler sets. */
 function withJobId(env: CommandInput['env'], id: string): CommandInput['env'] {
   return env === undefined ? { ...process.env, REELHOST_JOB_ID: id } : { REELHOST_JOB_ID: id, ...env };
 }

@@ -1,4 +1,4 @@
-/** A task of an executor: its handler, and its declaration for the broker. */
+/** Declares the types of a task and its handler, and builds the task's declaration for the broker. */
 import type { JsonObject } from '@reelhost/protocol';
 import type { JsonInput } from './core/json-text.js';
 import { TaskError } from './errors.js';
@@ -15,7 +15,7 @@ import type { TaskContext } from './task-context.js';
 // biome-ignore lint/suspicious/noExplicitAny: results are checked at run time, and callers of a handler read them as JSON
 export type TaskHandler = (args: JsonObject, context: TaskContext) => any;
 
-/** What the broker learns of a task. */
+/** What an executor declares to the broker about a task. */
 export interface TaskDeclaration {
   /** Any facts about the task on this executor, at most 16 KiB of JSON. */
   readonly attributes?: JsonInput;
@@ -24,7 +24,10 @@ export interface TaskDeclaration {
    * no other executor lists.
    */
   readonly ops?: readonly string[];
-  /** `host`: all state of a session is in its directory. Default `pinned`, with `ops` always `host`. */
+  /**
+   * `host` means that all state of a session is in its directory, and `pinned` that its jobs must run in one executor
+   * process. The default is `pinned`, but a task with `ops` always uses `host`.
+   */
   readonly sessions?: 'host' | 'pinned';
   /** Every job of this task may be run again after an interruption. */
   readonly idempotent?: boolean;
@@ -68,7 +71,7 @@ function problemOf(error: unknown): string {
   return `${['args', ...(issue.path ?? [])].join('.')}: ${issue.message}`;
 }
 
-/** A handler as a definition. */
+/** Wraps a bare handler in a definition, and returns a definition unchanged. */
 export function taskDefinition(given: TaskHandler | TaskDefinition): TaskDefinition {
   return typeof given === 'function' ? { handler: given } : given;
 }

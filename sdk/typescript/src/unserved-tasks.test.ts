@@ -10,7 +10,7 @@ it.each([
   ['a job that waits for a task that nobody serves', 'unknown.v1', false, [{ task: 'unknown.v1' }]],
   ['a job that has ended', 'unknown.v1', true, []],
   ['a long job of a task that somebody serves', 'known.v1', false, []],
-])('reports once, or not at all: %s', async (_name, task, isSettled, expected) => {
+])('reports an unserved task at most once: %s', async (_name, task, isSettled, expected) => {
   const reported: unknown[] = [];
   const tasks = new UnservedTasks(
     (_event, fields) => reported.push(fields),

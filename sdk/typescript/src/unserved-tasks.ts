@@ -4,11 +4,11 @@
  */
 import type { EventListener } from './executor.js';
 
-const LOOK_AFTER_MS = 2_000;
-/** More tasks are not looked at, so that the list stays short. */
+const CHECK_AFTER_MS = 2_000;
+/** The maximum number of tasks to check, which bounds the memory of the checked keys. */
 const MAX_TASKS = 1_000;
 
-/** The tasks of one client. */
+/** Checks whether the tasks that one client uses have an executor. */
 export class UnservedTasks {
   readonly #seen = new Set<string>();
   readonly #event: EventListener;
@@ -20,13 +20,13 @@ export class UnservedTasks {
     this.#runtimes = runtimes;
   }
 
-  /** A job was enqueued. */
+  /** Schedules the check of a task, if this is the client's first job of that task. */
   enqueued(task: string, isSettled: () => boolean): void {
     if (this.#seen.has(task) || this.#seen.size >= MAX_TASKS) return;
     this.#seen.add(task);
     setTimeout(() => {
       if (!isSettled()) void this.#look(task);
-    }, LOOK_AFTER_MS).unref();
+    }, CHECK_AFTER_MS).unref();
   }
 
   async #look(task: string): Promise<void> {
@@ -34,7 +34,7 @@ export class UnservedTasks {
       const runtimes = (await this.#runtimes()) as readonly { readonly tasks: object }[];
       if (!runtimes.some(({ tasks }) => Object.hasOwn(tasks, task))) this.#event('task.unserved', { task });
     } catch {
-      // The broker cannot say it. The job has its outcome all the same.
+      // The check only produces a warning, so its failure does not affect the job.
     }
   }
 }

@@ -152,7 +152,7 @@ describe('a path', () => {
   });
 });
 
-describe('what lies on the disk', () => {
+describe('an entry on the disk', () => {
   it('is found as it is', async () => {
     expect(await workspace.resolve('.')).toMatchObject({ kind: 'folder', relative: '.', absolute: dir });
     expect(await workspace.resolve('in.mp4')).toMatchObject({ kind: 'file', bytes: 5 });
@@ -208,7 +208,7 @@ describe('what lies on the disk', () => {
     await expect(workspace.openNew('sub/new.bin')).rejects.toMatchObject({ code: 'invalid_path' });
   });
 
-  it('may be gone: that is said as such', async () => {
+  it('is reported as session_lost when the session directory is gone', async () => {
     rmSync(dir, { recursive: true });
     await expect(workspace.input('in.mp4')).rejects.toMatchObject({ code: 'session_lost' });
     expect(() => new Workspace('relative')).toThrow(TypeError);

@@ -1,5 +1,5 @@
 /**
- * Resolves paths from outside within a session directory. No path reaches the disk without passing here.
+ * Resolves untrusted paths within a session directory, so that none of them leads out of it.
  *
  * First core/workspace-path.ts checks the text. Then each component is checked on disk, and none may be a symbolic
  * link. The last one must be a regular file or missing. A file with a second name is refused, because a hard link could
@@ -14,9 +14,9 @@ import { isAbsolute, join } from 'node:path';
 import { readWorkspacePath } from './core/workspace-path.js';
 import { TaskError } from './errors.js';
 
-/** What lies at a path. */
+/** The entry at a path in a workspace. */
 export interface WorkspaceEntry {
-  /** As the session sees it, normalised; `.` for the directory itself. */
+  /** The normalised path relative to the session directory, or `.` for the directory itself. */
   readonly relative: string;
   readonly absolute: string;
   readonly kind: 'file' | 'folder' | 'missing';
@@ -30,7 +30,7 @@ function invalid(path: unknown, problem: string): TaskError {
   return new TaskError('invalid_path', `${shown}: ${problem}`);
 }
 
-async function look(path: string): Promise<Stats | undefined> {
+async function lstatIfPresent(path: string): Promise<Stats | undefined> {
   try {
     return await lstat(path);
   } catch (error) {
@@ -40,7 +40,7 @@ async function look(path: string): Promise<Stats | undefined> {
   }
 }
 
-/** Linux: an open folder has a path of its own, whatever happens to its name. */
+/** Whether /proc gives each open folder a path that stays valid when the folder is renamed, as on Linux. */
 const HAS_FD_PATHS = existsSync('/proc/self/fd');
 
 /** Error codes for a path that has changed since it was checked. */
@@ -55,8 +55,8 @@ const CHANGED_MEANWHILE: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Opens a file folder by folder, each from the handle of the one before and never through a link: no swap in between
- * leads outside.
+ * Opens a file folder by folder, each through the handle of its parent and without following links. Replacing a folder
+ * with a link meanwhile therefore cannot lead outside `root`.
  */
 async function openBelow(root: string, relative: string, flags: number, mode: number): Promise<FileHandle> {
   const parts = relative.split('/');
@@ -79,7 +79,7 @@ async function openBelow(root: string, relative: string, flags: number, mode: nu
 
 /** A directory that no path can leave. */
 export class Workspace {
-  /** @throws TypeError when `dir` is not absolute: then this is a bug of the caller, not of the path's giver. */
+  /** @throws TypeError if `dir` is not absolute, because that is the caller's bug and not invalid job input */
   constructor(readonly dir: string) {
     if (!isAbsolute(dir)) throw new TypeError('a workspace directory must be absolute');
   }
@@ -89,7 +89,10 @@ export class Workspace {
     return this.#parts(path).join('/') || '.';
   }
 
-  /** What lies at a path. A missing file is fine, a link or a special file is not. @throws TaskError `invalid_path` */
+  /**
+   * Inspects the entry at a path. It accepts a missing file, but refuses a link or a special file. @throws TaskError
+   * `invalid_path`
+   */
   async resolve(path: unknown): Promise<WorkspaceEntry> {
     const parts = this.#parts(path);
     const relative = parts.join('/') || '.';
@@ -98,7 +101,7 @@ export class Workspace {
     for (const [index, part] of parts.entries()) {
       if (!stats.isDirectory()) throw invalid(path, `${parts.slice(0, index).join('/')} is not a folder`);
       absolute = join(absolute, part);
-      const next = await look(absolute);
+      const next = await lstatIfPresent(absolute);
       if (next === undefined) return { relative, absolute: join(this.dir, ...parts), kind: 'missing', bytes: 0 };
       if (next.isSymbolicLink()) throw invalid(path, 'it leads through a symbolic link');
       stats = next;
@@ -109,7 +112,7 @@ export class Workspace {
     return { relative, absolute, kind: 'file', bytes: stats.size };
   }
 
-  /** An existing regular file. @throws TaskError `invalid_path` */
+  /** Resolves a path that must be an existing regular file. @throws TaskError `invalid_path` */
   async input(path: unknown): Promise<WorkspaceEntry> {
     const entry = await this.resolve(path);
     if (entry.kind !== 'file') throw invalid(path, entry.kind === 'missing' ? 'it does not exist' : 'it is a folder');
@@ -117,7 +120,8 @@ export class Workspace {
   }
 
   /**
-   * A file that may be written: absent or regular. Missing folders above it are made (0700).
+   * Resolves the path of a file to write, which must be missing or a regular file. Creates missing parent folders
+   * (0700).
    * @throws TaskError `invalid_path`
    */
   async output(path: unknown): Promise<WorkspaceEntry> {
@@ -130,7 +134,7 @@ export class Workspace {
     return entry;
   }
 
-  /** A folder, made (0700) with all above it when it is missing. @throws TaskError `invalid_path` */
+  /** Resolves a folder, and creates it and its parents (0700) if they are missing. @throws TaskError `invalid_path` */
   async folder(path: unknown): Promise<WorkspaceEntry> {
     const parts = this.#parts(path);
     let entry = await this.resolve('.');
@@ -142,7 +146,7 @@ export class Workspace {
       try {
         await mkdir(entry.absolute, { mode: 0o700 });
       } catch (error) {
-        // It was made in the meantime. Check again: it may be a link.
+        // If another process has created the entry meanwhile, it is checked again below, because it may be a link.
         if (!(error instanceof Error && 'code' in error && error.code === 'EEXIST')) throw error;
       }
       entry = await this.resolve(at);
@@ -150,7 +154,9 @@ export class Workspace {
     return entry;
   }
 
-  /** Opens a file for reading; what is open is the file that was checked. @throws TaskError `invalid_path` */
+  /**
+   * Opens a file for reading, and verifies that it is a regular file in the workspace. @throws TaskError `invalid_path`
+   */
   async openForReading(path: unknown): Promise<FileHandle> {
     const entry = await this.input(path);
     return this.#opened(path, entry, constants.O_RDONLY, 0);
@@ -187,7 +193,10 @@ export class Workspace {
     }
   }
 
-  /** For systems without access through handles. A process that swaps folders at exactly two moments goes unnoticed. */
+  /**
+   * Whether the opened file is still at its path in the workspace, for systems without /proc/self/fd. This check misses
+   * a process that swaps folders twice at exactly the right moments.
+   */
   async #isWhereItWas(entry: WorkspaceEntry, stats: Stats): Promise<boolean> {
     const real = await realpath(entry.absolute);
     const now = await lstat(real);
@@ -202,7 +211,7 @@ export class Workspace {
   }
 
   async #root(): Promise<Stats> {
-    const stats = await look(this.dir);
+    const stats = await lstatIfPresent(this.dir);
     if (stats?.isDirectory() !== true)
       throw new TaskError('session_lost', 'the session directory does not exist any more');
     return stats;

@@ -333,7 +333,10 @@ export function isSuspect(job: Job): boolean {
   return job.interruptions >= 2 && job.definition.sessionId === null;
 }
 
-/** Whether a job is a session's `close` op. That op frees what the session uses, so it waits for no resource. */
+/**
+ * Whether a job is a session's `close` op. That op frees what the session uses, so it waits for no resource, unless it
+ * must load a resident executor. It then needs the resources that this executor's process holds.
+ */
 export function endsSession(job: Job): boolean {
   return job.op === 'close' && job.definition.sessionId !== null;
 }

@@ -1,9 +1,12 @@
 /**
- * Compares the values of two JSON texts, whatever the order of their keys, their blanks and their spelling. Integers
- * are exact. 1 and 1.0 differ, as they do for Tay.
+ * Compares the values of two JSON texts, ignoring key order, whitespace and escapes. Integers are compared exactly. 1
+ * and 1.0 differ, as they do for Tay.
  */
 
-/** Numbers become strings before parsing, so that they keep all their digits. An unclosed string ends with the text. */
+/**
+ * Matches a string or a number. Numbers become strings before parsing, so that they keep all their digits. An unclosed
+ * string runs to the end of the text.
+ */
 const TOKEN = /"(?:[^"\\]|\\[\s\S])*(?:"|$)|-?\d[\d.eE+-]*/g;
 
 function tagged(text: string): unknown {
@@ -19,7 +22,7 @@ function numberText(token: string): string {
   return `f${Object.is(value, -0) ? '-0' : value}`;
 }
 
-/** Longer texts are compared letter by letter, because parsing them would hold up the broker. */
+/** Longer texts are equal only if they are identical, because parsing them would block the broker. */
 const MAX_COMPARED = 262_144;
 
 /** Compares two valid JSON texts. */

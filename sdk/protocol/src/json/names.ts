@@ -1,15 +1,15 @@
 /**
  * Finds duplicate keys in all objects that are open during a walk over a text.
  *
- * The names are compared by a hash first: one after the other while there are few, through a table when there are many.
- * Each process has its own hash, so a peer cannot choose names that collide. A frame may have half a million names, so
- * a name becomes a string only if two hashes are equal.
+ * Names are compared by their hashes first, with a linear search in a small object and a hash table in a large one.
+ * Each process seeds the hash randomly, so a peer cannot choose names that collide. A frame may have half a million
+ * names, so a name becomes a string only if two hashes are equal.
  */
 
-/** An object with more names than this has a table of them. */
+/** An object with more names than this uses a hash table. */
 const LINEAR_NAMES = 12;
 const FIRST_SLOTS = 64;
-/** Longer stacks are released with the text that needed them. */
+/** A stack that has grown beyond this many names is released after its text, and smaller ones are reused. */
 const KEPT_NAMES = 4096;
 const SEED = (Math.random() * 2 ** 32) | 0;
 const FACTOR = (Math.random() * 2 ** 30) | 0x40000001;
@@ -17,7 +17,7 @@ const FACTOR = (Math.random() * 2 ** 30) | 0x40000001;
 /** The hash of a name with no bytes. */
 export const EMPTY_NAME: number = SEED;
 
-/** The hash of a name with one byte more. */
+/** Extends a name's hash by one byte. */
 export function hashed(hash: number, byte: number): number {
   return Math.imul(hash ^ byte, FACTOR);
 }
@@ -57,7 +57,7 @@ function hexAt(bytes: Uint8Array, at: number): number {
   return value;
 }
 
-/** Adds a code point as it is in UTF-8. */
+/** Extends a hash by the UTF-8 bytes of a code point. */
 function hashOfCode(hash: number, code: number): number {
   if (code < 0x80) return hashed(hash, code);
   const last = 0x80 | (code & 63);
@@ -67,7 +67,7 @@ function hashOfCode(hash: number, code: number): number {
   return hashed(hashed(hashed(hashed(hash, 0xf0 | (code >> 18)), 0x80 | ((code >> 12) & 63)), third), last);
 }
 
-/** Twice as many integers in one piece of memory. */
+/** Returns a copy of the stack with twice the capacity. */
 export function grown(stack: Int32Array<ArrayBuffer>): Int32Array<ArrayBuffer> {
   const larger = new Int32Array(stack.length * 2);
   larger.set(stack);
@@ -79,7 +79,7 @@ export function grown(stack: Int32Array<ArrayBuffer>): Int32Array<ArrayBuffer> {
  * name.
  */
 export class JsonNames {
-  /** How many there are. */
+  /** The number of names on the stack. */
   count = 0;
   private bytes: Uint8Array = new Uint8Array(0);
   private hashes = new Int32Array(FIRST_SLOTS);
@@ -99,14 +99,14 @@ export class JsonNames {
     this.ends = new Int32Array(FIRST_SLOTS);
   }
 
-  /** A container was opened at this depth. */
+  /** Discards the table of the previous object at this depth. Call it when an object or array opens. */
   open(depth: number): void {
     if (this.tables.length > depth) this.tables[depth] = undefined;
   }
 
   /**
-   * Adds the name between two quotes to the object at `depth`, whose first name is number `first`. False when the
-   * object has it.
+   * Adds the name between two quotes to the object at `depth`, whose first name is number `first`. Returns false if the
+   * object already has that name.
    */
   add(hash: number, start: number, end: number, first: number, depth: number): boolean {
     const { hashes, count } = this;
@@ -125,7 +125,7 @@ export class JsonNames {
     return true;
   }
 
-  /** Looks a name up and reserves a place for it. The caller adds it. */
+  /** Whether the object's table has a name. If not, this reserves a slot, and the caller must then add the name. */
   private isInTable(hash: number, start: number, end: number, first: number, depth: number): boolean {
     const { hashes, count } = this;
     let table = this.tables[depth];
@@ -153,7 +153,9 @@ export class JsonNames {
   }
 }
 
-/** Uses the upper bits, because they depend on every byte. `slots` is a power of two. */
+/**
+ * Maps a hash to a table slot. It uses the upper bits, because they depend on every byte. `slots` is a power of two.
+ */
 function slotOf(hash: number, slots: number): number {
   return Math.imul(hash, 0x9e3779b1) >>> (Math.clz32(slots) + 1);
 }

@@ -1,6 +1,6 @@
 /**
- * JSON as text. `args` and `result` go into messages byte for byte. Parsing them would turn 2^70 into
- * 1.1805916207174113e21 and 1.0 into 1.
+ * Carries JSON values as text, so that `args` and `result` go into messages byte for byte. Parsing them would turn 2^70
+ * into 1.1805916207174113e21 and 1.0 into 1.
  */
 
 import { VALUE_LIMITS_EXTENSION } from '../limits.js';
@@ -28,7 +28,10 @@ export class RawJson {
     Object.defineProperty(RawJson.prototype, BRAND, { value: true });
   }
 
-  /** The SDK's tarball has its own copy of this package. A value made by another copy must not be sent as an object. */
+  /**
+   * Recognises values from other copies of this package, such as the one in the SDK's tarball. They would otherwise be
+   * sent as ordinary objects.
+   */
   static [Symbol.hasInstance](value: unknown): boolean {
     return typeof value === 'object' && value !== null && BRAND in value;
   }

@@ -85,7 +85,7 @@ describe('the scanner', () => {
     );
   });
 
-  it('never accepts what JSON.parse refuses, and refuses for one of three reasons what it accepts', () => {
+  it('agrees with JSON.parse, except on duplicate keys, lone surrogates and numbers out of range', () => {
     fc.assert(
       fc.property(fc.oneof(fragments, fc.string({ maxLength: 20 })), (text) => {
         const said = verdict(text);
@@ -108,7 +108,7 @@ describe('the scanner', () => {
     }
   });
 
-  it('finds a key that stands twice, in small and large objects, escaped or not', () => {
+  it('finds a duplicate key, in small and large objects, escaped or not', () => {
     expect(verdict('{"a":1,"a":2}')).toBe('duplicate_key');
     expect(verdict('{"a":1,"\\u0061":2}')).toBe('duplicate_key');
     expect(verdict('[{"b":{"a":1},"a":{"b":1}}]')).toBe('good');
@@ -132,7 +132,7 @@ describe('the scanner', () => {
     );
   });
 
-  it('finds a key again however it is escaped, beside large objects inside it', () => {
+  it('finds a duplicate key however it is escaped, also around large nested objects', () => {
     const escapedWhole = (text: string): string =>
       `"${Array.from({ length: text.length }, (_, at) => `\\u${text.charCodeAt(at).toString(16).padStart(4, '0')}`).join('')}"`;
     const inner = `{${Array.from({ length: 300 }, (_, n) => `"${n}":{"${n}":0}`).join(',')}}`;

@@ -2,12 +2,12 @@
  * Walks over one JSON text once and checks it against the protocol, without building a value.
  *
  * It checks the grammar (RFC 8259, and no duplicate keys, no half surrogate pairs) and the limits in `JsonLimits`. Bad
- * grammar throws `MalformedJson`. If good JSON exceeds a limit, the scanner notes it in `excess` and goes on. The
+ * grammar throws `MalformedJson`. If valid JSON exceeds a limit, the scanner notes it in `excess` and goes on. The
  * caller can then still find the request and reply to it. The caller also checks the UTF-8, if `isAscii` is false.
  *
  * The broker scans every frame. So the scanner never recurses, because the peer chooses the depth, and allocates
- * nothing per value. It reads bytes, which is several times as fast as reading the characters of a string. A zero
- * follows the bytes.
+ * nothing per value. It reads bytes, which is several times as fast as reading the characters of a string. The scanner
+ * appends a zero byte to its copy of the text, which stops each loop without a bounds check.
  */
 
 import { JSON_LIMITS, type JsonLimits } from '../limits.js';
@@ -20,12 +20,12 @@ export type ExcessReason = 'too_deep' | 'too_many_values' | 'key_too_long' | 'nu
 const QUOTE = 34;
 const BACKSLASH = 92;
 const IN_ARRAY = -1;
-/** A longer text gets memory of its own, which is released with it. */
+/** The size of the reused buffer. A longer text gets its own buffer, which is released after the scan. */
 const OWN_BYTES = 65_536;
 
 /**
- * A reusable scanner; one instance serves one text at a time. Fields are private to TypeScript only: `#` costs on this
- * path.
+ * A reusable scanner; one instance serves one text at a time. Its fields use `private`, because `#` fields are slower
+ * on this hot path.
  */
 class JsonScanner {
   /** The first limit that was exceeded, or undefined. */
@@ -187,7 +187,7 @@ class JsonScanner {
   }
 
   /**
-   * Scans the key whose quote is at `i`, refuses a second one of the same name, answers the index of its closing quote.
+   * Scans the key whose opening quote is at `i`, and throws for a duplicate. Returns the index of its closing quote.
    */
   private key(i: number): number {
     const { bytes } = this;
@@ -268,12 +268,13 @@ class JsonScanner {
   }
 }
 
-/** The only scanner of this process. No other code runs during a walk. */
+/** The process's only scanner. Sharing it is safe, because no other code runs during a scan. */
 export const SCANNER: JsonScanner = new JsonScanner();
 
 /**
- * Checks that `text` is one JSON value within `limits`, blanks around it allowed.
- * @throws MalformedJson when it is not JSON; answers the exceeded limit, or undefined when all is well.
+ * Checks that `text` is one JSON value, with optional whitespace around it. Returns the first of `limits` that it
+ * exceeds, or undefined.
+ * @throws MalformedJson if the text is not JSON
  */
 export function checkJson(text: string, limits: JsonLimits): ExcessReason | undefined {
   SCANNER.begin(Buffer.from(text), limits);

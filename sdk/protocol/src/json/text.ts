@@ -1,13 +1,14 @@
 /**
- * Walks the text of valid JSON without parsing it: strings and sizes. scanner.ts checks whether a text is valid.
+ * Finds strings, members and sizes in the text of valid JSON, without parsing it. scanner.ts checks whether a text is
+ * valid.
  */
 
 const BACKSLASH = 0x5c;
 
 /**
- * Returns the index of the quote that closes the string whose content begins at `start`, or the length of the text.
- * JSON inside a JSON string has `slashes` backslashes before each of its own quotes. A closing quote has that many more
- * than an even multiple.
+ * Returns the index of the quote that closes the string whose content begins at `start`, or the length of the text. For
+ * JSON nested in a JSON string, `slashes` is the number of backslashes before each of the inner JSON's own quotes. A
+ * closing quote follows that many backslashes, plus any number of escaped backslashes of the inner JSON.
  */
 export function stringEnd(text: string, start: number, slashes = 0): number {
   for (let quote = text.indexOf('"', start); quote >= 0; quote = text.indexOf('"', quote + 1)) {

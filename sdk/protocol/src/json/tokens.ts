@@ -1,9 +1,9 @@
 /**
- * The tokens of JSON as pure functions over bytes. Each one finds the end of an escape or a number, or the reason why
- * it is wrong.
+ * Scans JSON escapes and numbers in bytes. Each scan returns where the token ends, or throws the reason why it is
+ * invalid.
  *
- * A zero follows the bytes and is part of no token. So a loop over the bytes stops there, and need not compare its
- * index with the length.
+ * The bytes must end with a zero, which is part of no token. A loop over the bytes stops there, so it need not compare
+ * its index with the length.
  */
 
 import { type MalformedReason, protocolFault } from '../protocol-faults.js';
@@ -20,7 +20,7 @@ export class MalformedJson extends Error {
 }
 
 /**
- * The escape whose backslash is at `i`, in a text that ends at `end`: the index of its last byte.
+ * Returns the index of the last byte of the escape whose backslash is at `i`. The text ends at `end`.
  * @throws MalformedJson
  */
 export function escapeEnd(bytes: Uint8Array, i: number, end: number): number {
@@ -62,7 +62,7 @@ function isDigit(c: number | undefined): boolean {
   return c !== undefined && c >= 48 && c <= 57;
 }
 
-/** The number that begins at `i`, in a text that ends at `end`: the index after it. @throws MalformedJson */
+/** Returns the index after the number that begins at `i`. The text ends at `end`. @throws MalformedJson */
 export function numberEnd(bytes: Uint8Array, i: number, end: number): number {
   if (bytes[i] === 45) i += 1;
   if (bytes[i] === 48) {

@@ -15,7 +15,7 @@ export function messageOf(thrown: unknown): string {
   return `an object without a message, with the keys [${Object.keys(Object(thrown)).join(', ')}]`;
 }
 
-/** Each `cause` and each member of an `AggregateError`, the nearest first. A getter of theirs may throw. */
+/** Yields each `cause` and each member of an `AggregateError`, the nearest first. It throws if their getters do. */
 function* causesOf(thrown: unknown): Generator<unknown> {
   const found = new Set([thrown]);
   let count = 0;

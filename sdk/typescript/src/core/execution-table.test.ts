@@ -113,7 +113,7 @@ describe('the execution table', () => {
     });
   });
 
-  it('gives back what waits, the latest first, unless the broker believes that it runs', () => {
+  it('gives back queued jobs, the latest first, unless the broker believes that they run', () => {
     const table = new ExecutionTable(1);
     for (const id of [1, 2]) table.ordered(order(id));
     table.resumed(new Set(['e1', 'e2']));
@@ -126,7 +126,7 @@ describe('the execution table', () => {
     expect(table.finished('e1', DONE)).toContainEqual({ type: 'run', executionId: 'e2' });
   });
 
-  it('gives up what does not fit into hello', () => {
+  it('drops the executions that do not fit into hello.resume', () => {
     const table = new ExecutionTable(5);
     for (let id = 0; id < 5; id += 1) table.ordered(order(id));
     const { entries, effects } = table.resume(3);

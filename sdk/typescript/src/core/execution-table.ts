@@ -1,16 +1,16 @@
 /**
- * The executions of an executor, as pure bookkeeping. It must never run an execution id twice.
+ * Tracks an executor's executions, without any I/O. The table must never run an execution id twice.
  *
- * An execution is queued (no free slot, see `giveBack`), running, or finished with a report that the broker has not accepted. The
- * report is kept until the broker replies, over any number of connections. `hello.resume` lists all executions, and the
- * broker replies which ones it still wants. A broker without the extension runs interrupted jobs again, so all
- * executions of the lost connection are dropped.
+ * An execution is queued (no free slot, see `giveBack`), running, or finished with a report that the broker has not
+ * accepted. The report is kept until the broker replies, over any number of connections. `hello.resume` lists all
+ * executions, and the broker replies which ones it still wants. A broker without the extension runs interrupted jobs
+ * again, so all executions of the lost connection are dropped.
  */
 
 import type { Succeeded } from '@reelhost/protocol';
 import { writeJson } from './json-text.js';
 
-/** An order to run a task. */
+/** The ids and the task of an `execute` message. */
 export interface ExecutionOrder {
   readonly executionId: string;
   readonly reservationId: string;
@@ -19,8 +19,8 @@ export interface ExecutionOrder {
 }
 
 /**
- * The report of a finished execution, its content as JSON text. `interrupted`: this executor stops, and another one may
- * run the job.
+ * The report of a finished execution, with its content as JSON text. `interrupted` means that this executor is
+ * stopping, and that another one may run the job.
  */
 export type Report =
   | { readonly type: 'succeeded'; readonly result: string; readonly leftovers?: Succeeded['leftovers'] }
@@ -52,7 +52,7 @@ export function notServed(message: string): Report {
   return { type: 'failed', error: JSON.stringify({ type: 'TaskNotRegistered', message }) };
 }
 
-/** The report for a job that has waited too long for a slot. No attempt counts either. */
+/** The report for a job that has waited too long for a slot. The broker counts no attempt for it. */
 const NO_SLOT: Report = {
   type: 'failed',
   error: JSON.stringify({ type: 'ServerError', message: 'executor capacity exceeded' }),
@@ -64,9 +64,9 @@ interface Entry {
   report: Report | undefined;
   /** The broker does not want the report. It is dropped when the run ends. */
   orphaned: boolean;
-  /** The broker has seen it in `hello.resume`, and believes that it runs. */
+  /** The broker has seen the execution in `hello.resume`, and believes that it runs. */
   resumed: boolean;
-  /** It runs without a slot. */
+  /** The execution only waits for other jobs, and has freed its slot. */
   isCoordinating?: boolean;
 }
 
@@ -90,12 +90,12 @@ export class ExecutionTable {
     this.#capacity = capacity;
   }
 
-  /** Executions that hold a slot: running ones, wanted or not. */
+  /** The number of executions that hold a slot, including those that the broker no longer wants. */
   get running(): number {
     return this.#running;
   }
 
-  /** The execution that has waited longest for a slot, of those that `giveBack` returns. */
+  /** The id of the oldest queued execution that `giveBack` would return to the broker. */
   get firstQueued(): string | undefined {
     return this.#queue.find(({ state, resumed }) => state === 'queued' && !resumed)?.order.executionId;
   }
@@ -112,7 +112,7 @@ export class ExecutionTable {
     return this.#entries.size;
   }
 
-  /** The broker sent `execute`. A repeated order only repeats `started` or the report. */
+  /** Handles `execute`. A repeated message only makes the executor repeat `started` or the report. */
   ordered(order: ExecutionOrder): ExecutionEffect[] {
     const known = this.#entries.get(order.executionId);
     if (known !== undefined) {
@@ -156,7 +156,10 @@ export class ExecutionTable {
     return this.#fill();
   }
 
-  /** At a stop they get no grace: the jobs that they wait for would not start. */
+  /**
+   * Stops the coordinators when the executor stops. They get no grace period, because the jobs that they wait for would
+   * not start.
+   */
   stopCoordinators(): ExecutionEffect[] {
     return [...this.#entries].flatMap(([id, { isCoordinating }]) =>
       isCoordinating ? this.cancelled(id, 'stopping') : [],
@@ -171,13 +174,13 @@ export class ExecutionTable {
     return [{ type: 'forget', executionId }];
   }
 
-  /** The broker refused the report for now. */
+  /** Sends a report again after the broker has refused it temporarily. */
   unanswered(executionId: string): ExecutionEffect[] {
     const entry = this.#entries.get(executionId);
     return entry?.report === undefined ? [] : [{ type: 'sendReport', execution: entry.order, report: entry.report }];
   }
 
-  /** The broker cannot read the report. The next connection sends a readable one in its place. */
+  /** Replaces a report that the broker cannot read with a `result_invalid` failure, which the next connection sends. */
   unreadable(executionId: string, reason: string): void {
     const entry = this.#entries.get(executionId);
     if (entry?.report === undefined) return;
@@ -197,7 +200,10 @@ export class ExecutionTable {
     return [{ type: 'abort', executionId, cause }];
   }
 
-  /** Returns the jobs that wait for a slot, the latest first, so that the broker keeps their order. */
+  /**
+   * Gives the jobs that wait for a slot back to the broker, except those that it believes to be running. The latest
+   * goes first, so that the broker keeps their order.
+   */
   giveBack(): ExecutionEffect[] {
     const waiting = this.#queue.filter(({ state, resumed }) => state === 'queued' && !resumed);
     this.#queue = this.#queue.filter(({ state, resumed }) => state === 'queued' && resumed);

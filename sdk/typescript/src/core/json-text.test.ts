@@ -22,14 +22,14 @@ test.each([
   expect(jsonTextOf(value)).toEqual(fault === null ? { text: JSON.stringify(value) } : { fault });
 });
 
-test('a value that contains itself', () => {
+test('a value that contains itself is refused with its path', () => {
   expect(jsonTextOf({ a: itself })).toHaveProperty(
     'fault',
     expect.stringMatching(/^\$\.a(\[0\])+ is nested too deeply, or contains itself$/),
   );
 });
 
-test('half a surrogate pair in a text, as after cutting one', () => {
+test('half a surrogate pair in a string becomes U+FFFD, and undefined becomes null', () => {
   expect(jsonTextOf({ log: 'a\ud800b', whole: '😀' })).toEqual({ text: '{"log":"a\ufffdb","whole":"😀"}' });
   expect(jsonTextOf(undefined)).toEqual({ text: 'null' });
 });

@@ -5,13 +5,19 @@
 import { RawJson } from '@reelhost/protocol';
 import { isWellFormed, toWellFormed } from './unicode.js';
 
-/** Deeper values exceed the protocol's limits anyway. This also ends the walk of a value that contains itself. */
+/**
+ * The deepest nesting that is checked. Deeper values exceed the protocol's limits anyway. The limit also ends the walk
+ * of a value that contains itself.
+ */
 const MAX_LEVELS = 40;
 const PLAIN_KEY = /^[A-Za-z_$][\w$]*$/;
 
-/** Stands for raw JSON while the rest is written. No string can equal it, because they are all made well-formed. */
-const RAW_MARK = '\ud800';
-const WRITTEN_RAW_MARKS = /"\\ud800"(?!:)/g;
+/**
+ * The placeholder for raw JSON while the rest of a value is written. No string can equal this lone surrogate, because
+ * all strings are made well-formed first.
+ */
+const RAW_MARKER = '\ud800';
+const WRITTEN_RAW_MARKERS = /"\\ud800"(?!:)/g;
 
 /** An object that is sent as JSON. Its values are checked at run time. */
 // biome-ignore lint/suspicious/noExplicitAny: only this type accepts an interface and can still be read as a JsonObject
@@ -44,13 +50,16 @@ export function writeJson(value: unknown): string {
     if (isNumberArray(member)) return Array.from(member);
     if (!(member instanceof RawJson)) return member;
     rawTexts.push(member.text);
-    return RAW_MARK;
+    return RAW_MARKER;
   });
   const texts = rawTexts.values();
-  return (text ?? 'null').replace(WRITTEN_RAW_MARKS, () => texts.next().value ?? 'null');
+  return (text ?? 'null').replace(WRITTEN_RAW_MARKERS, () => texts.next().value ?? 'null');
 }
 
-/** Such as a model's `Float32Array`. Bytes are not meant, because they belong in a file or in base64. */
+/**
+ * Whether a value is a typed array of numbers, such as a model's `Float32Array`. A `Uint8Array` does not count, because
+ * bytes belong in a file or in base64.
+ */
 function isNumberArray(value: unknown): value is Float64Array {
   return ArrayBuffer.isView(value) && 'BYTES_PER_ELEMENT' in value && !(value instanceof Uint8Array);
 }
@@ -78,13 +87,13 @@ function faultOf(value: unknown, level: number, findings: Findings): Fault | nul
 
 function firstFault<Key>(
   members: Iterable<readonly [Key, unknown]>,
-  placeOf: (key: Key) => string,
+  pathOf: (key: Key) => string,
   level: number,
   findings: Findings,
 ): Fault | null {
   for (const [key, member] of members) {
     const fault = faultOf(member, level + 1, findings);
-    if (fault !== null) return { path: placeOf(key) + fault.path, problem: fault.problem };
+    if (fault !== null) return { path: pathOf(key) + fault.path, problem: fault.problem };
   }
   return null;
 }

@@ -43,7 +43,7 @@ describe('the link machine', () => {
     }
   }
 
-  it('begins again with short rests when it stayed up for a while, not after each handshake', () => {
+  it('resets its backoff after it has stayed up for a while, not after each handshake', () => {
     let state: LinkState = { phase: 'dialing', attempts: 0 };
     const rests: number[] = [];
     for (let dial = 0; dial < 9; dial += 1) {
@@ -58,7 +58,7 @@ describe('the link machine', () => {
       expect(stepLink(state, { type }, 0)[0]).toEqual({ phase: 'up', attempts: 0 });
   });
 
-  it('rests between half and all of the pause', () => {
+  it('waits between half and all of the backoff', () => {
     for (const attempts of [0, 3, 50, 1_000_000]) {
       const full = Math.min(2_000, 50 * 2 ** Math.min(attempts, 16));
       expect(restMs(attempts, 0, LINK_TIMING)).toBe(full / 2);

@@ -1,10 +1,11 @@
 /**
- * A connection to a broker as a pure state machine: dial, greet, prepare (register tasks, renew watches), serve. After
- * a lost connection it rests and dials again. link.ts performs the effects.
+ * Decides, as a pure state machine, when a connection to a broker dials, sends its handshake (`greet`), prepares
+ * (registers tasks or renews watches) and serves. After a lost connection it backs off (`resting`) and dials again.
+ * link.ts performs the effects.
  *
- * Only `stop` or a final refusal ends it. Rests also grow when connections end soon after their handshake, because our
- * own messages may be the reason. Order of events: start → dial → opened → greet → greeted → prepare → prepared (up) →
- * lost (down) → rest → dial …
+ * Only `stop` or a permanent refusal ends the machine. The backoff also grows if connections end soon after their
+ * handshake, because our own messages may be the cause. The usual sequence is: start → dial → opened → greet → greeted
+ * → prepare → prepared (up) → lost (down) → rest → dial …
  */
 
 /** The phases of a link. */
@@ -14,13 +15,16 @@ export type LinkPhase = 'idle' | 'dialing' | 'greeting' | 'preparing' | 'up' | '
 export interface LinkState {
   readonly phase: LinkPhase;
   /**
-   * Dials since the last good connection: one that lasted as long as the longest rest, or on which the broker accepted
-   * a report.
+   * The number of failed dials since the last good connection. A connection is good once it has lasted as long as the
+   * longest backoff, or once the broker has accepted a report on it.
    */
   readonly attempts: number;
 }
 
-/** Events. `lost`: the dial failed, the connection ended, or the peer broke the protocol. */
+/**
+ * The inputs of the machine. `lost` means that the dial failed, the connection ended, or the peer broke the protocol.
+ * `rang` means that the timer of `wakeIn` has fired.
+ */
 export type LinkInput =
   | { readonly type: 'started' }
   | { readonly type: 'opened' }
@@ -32,7 +36,7 @@ export type LinkInput =
   | { readonly type: 'rang' }
   | { readonly type: 'stopped' };
 
-/** What the driver must do, in order. `wakeIn` replaces an earlier one; `wakeOff` cancels it. */
+/** What the driver must do, in order. `wakeIn` sets or resets the only timer, and `wakeOff` cancels it. */
 export type LinkEffect =
   | { readonly type: 'dial' }
   | { readonly type: 'greet' }
@@ -44,20 +48,20 @@ export type LinkEffect =
   | { readonly type: 'wakeOff' }
   | { readonly type: 'reportEnd'; readonly reason: unknown };
 
-/** Pauses between dials, and how long a dial with its handshake may take. */
+/** The range of the backoff ("rest") between dials, and how long a dial with its handshake may take. */
 export interface LinkTiming {
   readonly firstRestMs: number;
   readonly longestRestMs: number;
   readonly handshakeMs: number;
 }
 
-/** The timing both SDK sides use: from 50 ms to 2 s, with jitter; 30 s for a handshake. */
+/** The timing of clients and executors: a backoff from 50 ms to 2 s with jitter, and 30 s for a handshake. */
 export const LINK_TIMING: LinkTiming = { firstRestMs: 50, longestRestMs: 2_000, handshakeMs: 30_000 };
 
 /** The initial state. */
 export const IDLE_LINK: LinkState = { phase: 'idle', attempts: 0 };
 
-/** The pause before dial number `attempts` + 1, in milliseconds. `random` is in [0, 1). */
+/** The backoff before dial number `attempts` + 1, in milliseconds. `random` is in [0, 1). */
 export function restMs(attempts: number, random: number, timing: LinkTiming): number {
   const full = Math.min(timing.longestRestMs, timing.firstRestMs * 2 ** Math.min(attempts, 16));
   return Math.round(full * (0.5 + random / 2));

@@ -1,6 +1,6 @@
 /**
- * The messages that wait for the socket. They leave in order, a batch at a time, so that an urgent message waits behind
- * at most one large one. An urgent message never overtakes a message about its own job.
+ * Queues the messages that wait for the socket. They leave in order, a batch at a time, so that an urgent message waits
+ * behind at most one large message. An urgent message never overtakes a message about its own job.
  */
 
 /** A batch ends with the message that brings it to this size. */
@@ -11,7 +11,7 @@ export interface Outgoing {
   readonly text: string;
   readonly jobId?: string | undefined;
   readonly isUrgent?: boolean | undefined;
-  /** When the peer last took something that this message had to wait for. The outbox sets it. */
+  /** When the peer last read a batch that was ahead of this message. The outbox sets this field. */
   advancedAt?: number | undefined;
 }
 
@@ -56,7 +56,7 @@ export class Outbox {
     return batch;
   }
 
-  /** The peer has taken all earlier batches. */
+  /** Records on each queued message that the peer has read all earlier batches. */
   advanced(now: number): void {
     for (const message of this.#queue) message.advancedAt = now;
   }

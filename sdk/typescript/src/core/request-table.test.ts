@@ -11,7 +11,7 @@ function said(effects: readonly RequestEffect[]): string[] {
   return effects.map((effect) => `${effect.type} ${effect.requestId}`);
 }
 
-test('a request waits for a connection, then for its place; the first come are the first sent', () => {
+test('requests wait for a connection and for space in the window, and are sent in order', () => {
   const table = new RequestTable();
   for (const id of ['a', 'b', 'c']) expect(said(table.add(id, id, AGAIN))).toEqual([]);
   expect(said(table.linkUp({ all: 2, patient: 2 }))).toEqual(['send a', 'send b', 'hold c']);
@@ -20,7 +20,7 @@ test('a request waits for a connection, then for its place; the first come are t
   expect(said(table.close('d'))).toEqual([]);
 });
 
-test('patient requests wait for each other and for nobody else; nobody else waits for them', () => {
+test('long polls wait only for each other, and never delay other requests', () => {
   const table = new RequestTable();
   table.linkUp({ all: Number.POSITIVE_INFINITY, patient: 2 });
   expect(said(table.add('p1', '', PATIENT))).toEqual(['send p1']);
@@ -32,7 +32,7 @@ test('patient requests wait for each other and for nobody else; nobody else wait
   expect(said(table.close('p1'))).toEqual(['send p3', 'hold p4']);
 });
 
-test('after a cut what may be said twice is said again in its order, what may not has an unknown outcome, what was held goes with the rest', () => {
+test('a reconnect sends repeatable and held requests in order, and other sent ones have an unknown outcome', () => {
   const table = new RequestTable();
   table.linkUp({ all: Number.POSITIVE_INFINITY, patient: 1 });
   table.add('once', '', ONCE);
@@ -43,7 +43,7 @@ test('after a cut what may be said twice is said again in its order, what may no
   expect(said(table.linkUp({ all: 9, patient: 2 }))).toEqual(['send again', 'send p1', 'send p2']);
 });
 
-test('whatever happens, no more than the window are at the broker, nothing is forgotten and nothing is sent twice on one connection', () => {
+test('requests never exceed the window, get lost, or are sent twice on one connection', () => {
   const step = fc.oneof(
     fc.record({ do: fc.constant('add' as const), patient: fc.boolean(), repeatable: fc.boolean() }),
     fc.record({ do: fc.constant('close' as const), pick: fc.nat(40) }),

@@ -1,10 +1,10 @@
 /**
- * The requests of a client without a reply, as pure bookkeeping. A request waits while the broker is not connected or
- * the window is full. After a lost connection, repeatable requests are sent again. All others end with an unknown
- * outcome: the broker may have acted on them.
+ * Tracks a client's unanswered requests, without any I/O. A request waits while the broker is not connected or the
+ * window is full. After a lost connection, repeatable requests are sent again. The other sent requests end with an
+ * unknown outcome, because the broker may have acted on them.
  *
- * The broker delays the reply to a patient request until a job has ended. A limited number of them is sent at a time,
- * so that the broker still accepts other requests.
+ * A long poll is a request whose reply the broker delays until a job has ended. Only a limited number of long polls is
+ * sent at a time, so that the broker still accepts other requests.
  */
 
 /** What the driver must do, in order. `hold`: the request waits for others of this client, not for the broker. */
@@ -15,7 +15,7 @@ export type RequestEffect =
 
 /** How the table treats a request. */
 export interface RequestKind {
-  /** Sending it twice has the same effect as sending it once. */
+  /** Sending the request twice has the same effect as sending it once. */
   readonly repeatable: boolean;
   /** The broker may delay the reply. */
   readonly patient?: boolean | undefined;
@@ -53,7 +53,7 @@ export class RequestTable {
     return this.#fill();
   }
 
-  /** Whether a patient request made now would not have to wait for others of this client. */
+  /** Whether a new long poll would not have to wait for other requests of this client. */
   get hasPatientPlace(): boolean {
     return this.#window === SHUT || (this.#sent < this.#window.all && this.#sentPatient < this.#window.patient);
   }
@@ -90,7 +90,7 @@ export class RequestTable {
         effects.push({ type: 'unknownOutcome', requestId });
         continue;
       }
-      // They are sent again in their original order.
+      // Requests are sent again in their original order.
       entry.sent = false;
       this.#lineOf(entry.patient).add(requestId);
     }
@@ -113,7 +113,7 @@ export class RequestTable {
       const entry = this.#entries.get(requestId);
       if (entry === undefined) continue;
       if (this.#sent >= this.#window.all || (entry.patient && this.#sentPatient >= this.#window.patient)) {
-        // All requests after one that was already held are held too.
+        // The scan can stop at a request that is already held, because all later ones are held too.
         if (this.#window === SHUT || entry.held) return;
         entry.held = true;
         effects.push({ type: 'hold', requestId });

@@ -1,4 +1,4 @@
-/** Half surrogate pairs are allowed in JavaScript strings, but not in UTF-8 and so not on the wire. */
+/** Finds and replaces lone surrogates, which JavaScript strings allow but UTF-8, and so the protocol, does not. */
 const HALF_PAIR = /\p{Surrogate}/u;
 const HALF_PAIRS = /\p{Surrogate}/gu;
 

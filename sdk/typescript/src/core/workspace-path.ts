@@ -13,16 +13,19 @@ export const MAX_WORKSPACE_PATH_BYTES = 1_024;
 /** The longest component of a path, in bytes of UTF-8. */
 export const MAX_WORKSPACE_NAME_BYTES = 255;
 
-/** Why a path is refused: the name of the rule, and a sentence about what is wrong and what would be right. */
+/** Why a path is refused: the name of the rule, and a message that says what is wrong and what to write instead. */
 export type WorkspacePathProblem = { readonly rule: string; readonly message: string };
 
-/** A path that may be looked up, or the sentence that says why not. */
+/** The components of a valid path, or the message that says why the path is refused. */
 export type WorkspacePathResult =
   | { readonly ok: true; readonly parts: readonly string[] }
   | { readonly ok: false; readonly problem: string };
 
 const INVISIBLE = /[\u0000-\u001f\u007f-\u009f\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff]/;
-/** Persian and Indic words and emoji need joiners. So they are allowed between characters beyond ASCII only. */
+/**
+ * Matches a zero-width joiner or non-joiner that is not between two non-ASCII characters. The others are allowed,
+ * because Persian and Indic words and emoji need them.
+ */
 const STRAY_JOINER = /(^|[\u0000-\u007f\u200c\u200d])[\u200c\u200d]|[\u200c\u200d]($|[\u0000-\u007f])/;
 /** Encoded dots, separators and NUL, also when the percent sign is encoded again. */
 const ESCAPED = /%(?:25)*(?:2e|2f|5c|00)/i;
@@ -65,7 +68,7 @@ function partProblem(part: string): WorkspacePathProblem | undefined {
   return undefined;
 }
 
-/** Reads a path; see the head of this file. No parts at all means the directory itself. */
+/** Validates a path and splits it into its components. An empty list means the session directory itself. */
 export function readWorkspacePath(path: unknown): WorkspacePathResult {
   if (typeof path !== 'string') return { ok: false, problem: 'a path must be a string' };
   const wrong = workspacePathProblem(path);

@@ -89,8 +89,10 @@ function keepWithOffer(context: StepContext, message: OpRequest): void {
 }
 
 /**
- * Queues an op request that arrives while another op is in progress, and asks the broker whether it has already run.
- * Rejecting it at once could be wrong, because either op may be a repeat that the broker answers from its journal.
+ * Queues an op request that arrives while another op is in progress. Rejecting it at once could be wrong, because
+ * either op may be a repeat that the broker answers from its journal. If the session is open, the bridge asks the
+ * broker whether the op has already run. Otherwise it only queues the request, and asks if the session opens later. A
+ * request that would exceed `MAX_PARKED` or `MAX_PARKED_LENGTH` is rejected instead.
  */
 function park(context: StepContext, job: Assignment, message: OpRequest): void {
   const { opId } = message.payload;
