@@ -74,7 +74,7 @@ interface Waiting extends Outgoing {
   /** The time that `keepsWaiting` has added to `limitMs`. */
   addedMs: number;
   readonly late: () => void;
-  readonly manner: RequestOptions;
+  readonly options: RequestOptions;
   timer: NodeJS.Timeout | undefined;
 }
 
@@ -133,34 +133,34 @@ export class ClientConnection implements LinkOwner {
   }
 
   /** Sends a request as soon as the broker is connected. Resolves with the reply. @throws BrokerError */
-  request(type: string, fields: MessageFields, manner: RequestOptions): Promise<Envelope> {
+  request(type: string, fields: MessageFields, options: RequestOptions): Promise<Envelope> {
     if (this.#closed) return Promise.reject(new BrokerError('client_closed', 'the client was closed'));
     const id = this.#requestId();
     const reply = new Deferred<Envelope>();
-    const limitMs = this.#options.requestTimeoutMs + (manner.extraMs ?? 0);
+    const limitMs = this.#options.requestTimeoutMs + (options.extraMs ?? 0);
     const text = encode(type, id, fields);
     const waiting: Waiting = {
       type,
       text,
-      jobId: typeof fields['job_id'] === 'string' ? fields['job_id'] : manner.jobId,
+      jobId: typeof fields['job_id'] === 'string' ? fields['job_id'] : options.jobId,
       isUrgent: type === 'cancel',
       advancedAt: undefined,
       reply,
       limitMs,
       addedMs: 0,
       late: () => this.#late(id, waiting),
-      manner,
+      options,
       timer: undefined,
     };
     this.#waiting.set(id, waiting);
     startTimer(waiting);
-    this.#perform(this.#requests.add(id, text, manner));
+    this.#perform(this.#requests.add(id, text, options));
     return reply.promise;
   }
 
   /** Whether a long poll could be sent without waiting for the reply to another request. */
-  get hasPatientPlace(): boolean {
-    return this.#requests.hasPatientPlace;
+  get canLongPoll(): boolean {
+    return this.#requests.canLongPoll;
   }
 
   /** @throws BrokerError `not_supported` when the present broker does not speak the extension */
@@ -217,10 +217,10 @@ export class ClientConnection implements LinkOwner {
 
   up(): void {
     const { extension, maxOutstandingRequests: limit } = this.terms;
-    // A broker with the extension delays only its replies to long polls. They must leave one of its outstanding
-    // requests free for everything else.
+    // A broker with the extension delays only its replies to long polls. So long polls never take the last of the
+    // outstanding requests that it allows.
     const window =
-      extension && limit > 1 ? { all: Number.POSITIVE_INFINITY, patient: limit - 1 } : { all: limit, patient: limit };
+      extension && limit > 1 ? { all: Number.POSITIVE_INFINITY, longPoll: limit - 1 } : { all: limit, longPoll: limit };
     this.#perform(this.#requests.linkUp(window));
     this.#wasUp = true;
     this.#owner.connected();
@@ -265,10 +265,10 @@ export class ClientConnection implements LinkOwner {
     const waiting = this.#waiting.get(id);
     this.#waiting.delete(id);
     clearTimeout(waiting?.timer);
-    const error = replyError(envelope, waiting?.manner.acceptsOtherJob === true ? undefined : waiting?.jobId);
+    const error = replyError(envelope, waiting?.options.acceptsOtherJob === true ? undefined : waiting?.jobId);
     if (error !== undefined) waiting?.reply.reject(error);
     else {
-      waiting?.manner.onReply?.(envelope);
+      waiting?.options.onReply?.(envelope);
       waiting?.reply.resolve(envelope);
     }
     this.#perform(this.#requests.close(id));

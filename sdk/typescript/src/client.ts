@@ -290,13 +290,13 @@ export class BrokerClient implements ConnectionOwner {
     const { waitMs, ifWaiting, undelivered, step } = options;
     // `cancel_id` keeps a resent request from cancelling a later retry of the job.
     const fields = { job_id: jobId, if_waiting: ifWaiting, undelivered, step, cancel_id: randomJobId() };
-    const patient = (waitMs ?? 0) > 0;
-    if (patient && !this.#connection.hasPatientPlace) {
+    const longPoll = (waitMs ?? 0) > 0;
+    if (longPoll && !this.#connection.canLongPoll) {
       // A long poll would have to wait for other requests, so cancel at once and wait afterwards.
       const now = readCancel(await this.#connection.request('cancel', fields, REPEATABLE));
       if (now.stopped !== false) return now;
     }
-    const requestOptions = { repeatable: true, extraMs: waitMs, patient };
+    const requestOptions = { repeatable: true, extraMs: waitMs, longPoll };
     return readCancel(await this.#connection.request('cancel', { ...fields, wait_ms: waitMs }, requestOptions));
   }
 
@@ -406,7 +406,7 @@ export class BrokerClient implements ConnectionOwner {
     const { graceMs, reason } = options;
     const fields = { session_id: sessionId, grace_ms: graceMs, reason };
     const reply = await this.#extended('close_session', fields, {
-      patient: true,
+      longPoll: true,
       extraMs: graceMs ?? DEFAULT_CLOSE_GRACE_MS,
     });
     return { session: readSession(reply), stopped: reply.value('stopped') === true };
@@ -500,7 +500,7 @@ export class BrokerClient implements ConnectionOwner {
   async #extended(
     type: string,
     fields: Parameters<ClientConnection['request']>[1],
-    options: { readonly repeatable?: boolean; readonly patient?: boolean; readonly extraMs?: number } = {},
+    options: { readonly repeatable?: boolean; readonly longPoll?: boolean; readonly extraMs?: number } = {},
   ): Promise<Envelope> {
     this.#connection.requireExtension(type);
     return this.#connection.request(type, fields, { repeatable: true, ...options });

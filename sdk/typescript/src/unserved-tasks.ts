@@ -25,11 +25,11 @@ export class UnservedTasks {
     if (this.#seen.has(task) || this.#seen.size >= MAX_TASKS) return;
     this.#seen.add(task);
     setTimeout(() => {
-      if (!isSettled()) void this.#look(task);
+      if (!isSettled()) void this.#check(task);
     }, CHECK_AFTER_MS).unref();
   }
 
-  async #look(task: string): Promise<void> {
+  async #check(task: string): Promise<void> {
     try {
       const runtimes = (await this.#runtimes()) as readonly { readonly tasks: object }[];
       if (!runtimes.some(({ tasks }) => Object.hasOwn(tasks, task))) this.#event('task.unserved', { task });

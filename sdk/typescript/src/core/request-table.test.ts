@@ -5,7 +5,7 @@ import { type RequestEffect, RequestTable } from './request-table.js';
 
 const AGAIN = { repeatable: true };
 const ONCE = { repeatable: false };
-const PATIENT = { repeatable: true, patient: true };
+const LONG_POLL = { repeatable: true, longPoll: true };
 
 function said(effects: readonly RequestEffect[]): string[] {
   return effects.map((effect) => `${effect.type} ${effect.requestId}`);
@@ -14,7 +14,7 @@ function said(effects: readonly RequestEffect[]): string[] {
 test('requests wait for a connection and for space in the window, and are sent in order', () => {
   const table = new RequestTable();
   for (const id of ['a', 'b', 'c']) expect(said(table.add(id, id, AGAIN))).toEqual([]);
-  expect(said(table.linkUp({ all: 2, patient: 2 }))).toEqual(['send a', 'send b', 'hold c']);
+  expect(said(table.linkUp({ all: 2, longPoll: 2 }))).toEqual(['send a', 'send b', 'hold c']);
   expect(said(table.add('d', 'd', AGAIN))).toEqual([]);
   expect(said(table.close('b'))).toEqual(['send c', 'hold d']);
   expect(said(table.close('d'))).toEqual([]);
@@ -22,11 +22,11 @@ test('requests wait for a connection and for space in the window, and are sent i
 
 test('long polls wait only for each other, and never delay other requests', () => {
   const table = new RequestTable();
-  table.linkUp({ all: Number.POSITIVE_INFINITY, patient: 2 });
-  expect(said(table.add('p1', '', PATIENT))).toEqual(['send p1']);
-  expect(said(table.add('p2', '', PATIENT))).toEqual(['send p2']);
-  expect(said(table.add('p3', '', PATIENT))).toEqual(['hold p3']);
-  expect(said(table.add('p4', '', PATIENT))).toEqual([]);
+  table.linkUp({ all: Number.POSITIVE_INFINITY, longPoll: 2 });
+  expect(said(table.add('p1', '', LONG_POLL))).toEqual(['send p1']);
+  expect(said(table.add('p2', '', LONG_POLL))).toEqual(['send p2']);
+  expect(said(table.add('p3', '', LONG_POLL))).toEqual(['hold p3']);
+  expect(said(table.add('p4', '', LONG_POLL))).toEqual([]);
   for (let n = 0; n < 100; n++) expect(said(table.add(`h${n}`, '', AGAIN))).toEqual([`send h${n}`]);
   expect(said(table.close('h5'))).toEqual([]);
   expect(said(table.close('p1'))).toEqual(['send p3', 'hold p4']);
@@ -34,32 +34,32 @@ test('long polls wait only for each other, and never delay other requests', () =
 
 test('a reconnect sends repeatable and held requests in order, and other sent ones have an unknown outcome', () => {
   const table = new RequestTable();
-  table.linkUp({ all: Number.POSITIVE_INFINITY, patient: 1 });
+  table.linkUp({ all: Number.POSITIVE_INFINITY, longPoll: 1 });
   table.add('once', '', ONCE);
-  table.add('p1', '', PATIENT);
+  table.add('p1', '', LONG_POLL);
   table.add('again', '', AGAIN);
-  table.add('p2', '', PATIENT);
+  table.add('p2', '', LONG_POLL);
   expect(said(table.linkDown())).toEqual(['unknownOutcome once']);
-  expect(said(table.linkUp({ all: 9, patient: 2 }))).toEqual(['send again', 'send p1', 'send p2']);
+  expect(said(table.linkUp({ all: 9, longPoll: 2 }))).toEqual(['send again', 'send p1', 'send p2']);
 });
 
 test('requests never exceed the window, get lost, or are sent twice on one connection', () => {
   const step = fc.oneof(
-    fc.record({ do: fc.constant('add' as const), patient: fc.boolean(), repeatable: fc.boolean() }),
+    fc.record({ do: fc.constant('add' as const), longPoll: fc.boolean(), repeatable: fc.boolean() }),
     fc.record({ do: fc.constant('close' as const), pick: fc.nat(40) }),
     fc.record({ do: fc.constant('cut' as const) }),
     fc.record({
       do: fc.constant('up' as const),
       all: fc.integer({ min: 1, max: 5 }),
-      patient: fc.integer({ min: 1, max: 3 }),
+      longPoll: fc.integer({ min: 1, max: 3 }),
     }),
   );
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const table = new RequestTable();
-      const open = new Map<string, { readonly patient: boolean; readonly repeatable: boolean }>();
+      const open = new Map<string, { readonly longPoll: boolean; readonly repeatable: boolean }>();
       const atBroker = new Set<string>();
-      let window = { all: 0, patient: 0 };
+      let window = { all: 0, longPoll: 0 };
       let last = 0;
       const apply = (effects: readonly RequestEffect[]): void => {
         for (const effect of effects) {
@@ -86,20 +86,20 @@ test('requests never exceed the window, get lost, or are sent twice on one conne
           apply(table.close(id));
         } else if (each.do === 'cut') {
           atBroker.clear();
-          window = { all: 0, patient: 0 };
+          window = { all: 0, longPoll: 0 };
           apply(table.linkDown());
         } else {
           if (window.all > 0) apply(table.linkDown());
           atBroker.clear();
-          window = { all: each.all, patient: each.patient };
+          window = { all: each.all, longPoll: each.longPoll };
           apply(table.linkUp(window));
         }
-        const patient = [...atBroker].filter((id) => open.get(id)?.patient === true).length;
+        const longPoll = [...atBroker].filter((id) => open.get(id)?.longPoll === true).length;
         expect(atBroker.size).toBeLessThanOrEqual(window.all);
-        expect(patient).toBeLessThanOrEqual(window.patient);
-        const hasty = [...open].filter(([, kind]) => !kind.patient).length;
-        if (atBroker.size < window.all && patient >= Math.min(window.patient, open.size - hasty)) {
-          expect(atBroker.size - patient).toBe(hasty);
+        expect(longPoll).toBeLessThanOrEqual(window.longPoll);
+        const immediate = [...open].filter(([, kind]) => !kind.longPoll).length;
+        if (atBroker.size < window.all && longPoll >= Math.min(window.longPoll, open.size - immediate)) {
+          expect(atBroker.size - longPoll).toBe(immediate);
         }
       }
     }),

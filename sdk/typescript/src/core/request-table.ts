@@ -18,21 +18,21 @@ export interface RequestKind {
   /** Sending the request twice has the same effect as sending it once. */
   readonly repeatable: boolean;
   /** The broker may delay the reply. */
-  readonly patient?: boolean | undefined;
+  readonly longPoll?: boolean | undefined;
 }
 
 /** How many requests may wait for a reply. */
 export interface RequestWindow {
   readonly all: number;
-  readonly patient: number;
+  readonly longPoll: number;
 }
 
-const SHUT: RequestWindow = { all: 0, patient: 0 };
+const SHUT: RequestWindow = { all: 0, longPoll: 0 };
 
 interface Entry {
   readonly text: string;
   readonly repeatable: boolean;
-  readonly patient: boolean;
+  readonly longPoll: boolean;
   sent: boolean;
   held: boolean;
 }
@@ -40,22 +40,22 @@ interface Entry {
 /** The requests of one client. Request ids are never used twice in its life. */
 export class RequestTable {
   readonly #entries = new Map<string, Entry>();
-  readonly #unsent = { hasty: new Set<string>(), patient: new Set<string>() };
+  readonly #unsent = { immediate: new Set<string>(), longPoll: new Set<string>() };
   #sent = 0;
-  #sentPatient = 0;
+  #sentLongPolls = 0;
   #window = SHUT;
 
   /** Adds a request. */
   add(requestId: string, text: string, kind: RequestKind): RequestEffect[] {
-    const patient = kind.patient === true;
-    this.#entries.set(requestId, { text, repeatable: kind.repeatable, patient, sent: false, held: false });
-    this.#lineOf(patient).add(requestId);
+    const longPoll = kind.longPoll === true;
+    this.#entries.set(requestId, { text, repeatable: kind.repeatable, longPoll, sent: false, held: false });
+    this.#lineOf(longPoll).add(requestId);
     return this.#fill();
   }
 
   /** Whether a new long poll would not have to wait for other requests of this client. */
-  get hasPatientPlace(): boolean {
-    return this.#window === SHUT || (this.#sent < this.#window.all && this.#sentPatient < this.#window.patient);
+  get canLongPoll(): boolean {
+    return this.#window === SHUT || (this.#sent < this.#window.all && this.#sentLongPolls < this.#window.longPoll);
   }
 
   /** Removes a request: its reply came, or its time is over. */
@@ -63,9 +63,9 @@ export class RequestTable {
     const entry = this.#entries.get(requestId);
     if (entry === undefined) return [];
     this.#entries.delete(requestId);
-    this.#lineOf(entry.patient).delete(requestId);
+    this.#lineOf(entry.longPoll).delete(requestId);
     if (entry.sent) this.#sent -= 1;
-    if (entry.sent && entry.patient) this.#sentPatient -= 1;
+    if (entry.sent && entry.longPoll) this.#sentLongPolls -= 1;
     return this.#fill();
   }
 
@@ -80,9 +80,9 @@ export class RequestTable {
     const effects: RequestEffect[] = [];
     this.#window = SHUT;
     this.#sent = 0;
-    this.#sentPatient = 0;
-    this.#unsent.hasty.clear();
-    this.#unsent.patient.clear();
+    this.#sentLongPolls = 0;
+    this.#unsent.immediate.clear();
+    this.#unsent.longPoll.clear();
     for (const [requestId, entry] of this.#entries) {
       entry.held = false;
       if (entry.sent && !entry.repeatable) {
@@ -92,19 +92,19 @@ export class RequestTable {
       }
       // Requests are sent again in their original order.
       entry.sent = false;
-      this.#lineOf(entry.patient).add(requestId);
+      this.#lineOf(entry.longPoll).add(requestId);
     }
     return effects;
   }
 
-  #lineOf(patient: boolean): Set<string> {
-    return patient ? this.#unsent.patient : this.#unsent.hasty;
+  #lineOf(longPoll: boolean): Set<string> {
+    return longPoll ? this.#unsent.longPoll : this.#unsent.immediate;
   }
 
   #fill(): RequestEffect[] {
     const effects: RequestEffect[] = [];
-    this.#send(this.#unsent.hasty, effects);
-    this.#send(this.#unsent.patient, effects);
+    this.#send(this.#unsent.immediate, effects);
+    this.#send(this.#unsent.longPoll, effects);
     return effects;
   }
 
@@ -112,7 +112,7 @@ export class RequestTable {
     for (const requestId of line) {
       const entry = this.#entries.get(requestId);
       if (entry === undefined) continue;
-      if (this.#sent >= this.#window.all || (entry.patient && this.#sentPatient >= this.#window.patient)) {
+      if (this.#sent >= this.#window.all || (entry.longPoll && this.#sentLongPolls >= this.#window.longPoll)) {
         // The scan can stop at a request that is already held, because all later ones are held too.
         if (this.#window === SHUT || entry.held) return;
         entry.held = true;
@@ -123,7 +123,7 @@ export class RequestTable {
       entry.sent = true;
       entry.held = false;
       this.#sent += 1;
-      if (entry.patient) this.#sentPatient += 1;
+      if (entry.longPoll) this.#sentLongPolls += 1;
       effects.push({ type: 'send', requestId, text: entry.text });
     }
   }
