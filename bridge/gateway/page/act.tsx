@@ -1,4 +1,4 @@
-/** A button that changes something. With a question it asks once before, because there is no way back. */
+/** Renders a button that calls the API. With `question`, it first asks for confirmation of the irreversible action. */
 import type { JSX } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import { change } from './calls.ts';
@@ -12,7 +12,7 @@ export function Act({
 }: {
   call: readonly ['PUT' | 'DELETE', string];
   name: string;
-  /** What it is about, for those who do not see the row. */
+  /** The name of the job or runner that the button acts on, for screen readers and the confirmation dialog. */
   about: string;
   question?: string;
   disabled?: boolean;

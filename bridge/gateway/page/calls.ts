@@ -1,10 +1,12 @@
-/** What the page asks of its gateway. All addresses are relative, so a proxy may put the page anywhere. */
+/**
+ * Sends the dashboard's requests to its gateway. All URLs are relative, so a proxy may serve the dashboard at any path.
+ */
 import type { Fleet } from '../src/core/fleet.ts';
 
-/** The fleet as the page has it. `trouble`: why it is not up to date. */
+/** The fleet's status as last received. `trouble` says why it is out of date, or is null. */
 export type Seen = Fleet & { readonly at: number; readonly trouble: string | null };
 
-/** The gateway refused. The message is for people. */
+/** A request was refused, or got no response (status 0). The message is meant for display. */
 export class Refused extends Error {
   constructor(
     readonly status: number,
@@ -33,7 +35,10 @@ async function call(path: string, init: RequestInit): Promise<Response> {
   throw new Refused(response.status, message ?? `The gateway replied ${response.status}.`);
 }
 
-/** Whom the news go to. `lost`: the connection is gone since then, and will be tried again. */
+/**
+ * Receives the live updates. `lost` is called with the time of the last event when the connection fails, before a
+ * retry.
+ */
 export interface Listener {
   readonly news: (change: Partial<Seen> & Pick<Seen, 'at'>) => void;
   readonly lost: (since: number) => void;
@@ -41,7 +46,7 @@ export interface Listener {
 }
 
 const AGAIN_MS = 2_000;
-/** The gateway says something every 15 s. Who hears nothing for longer has no connection, whatever the browser thinks. */
+/** After this much silence the connection counts as lost, because the gateway sends an event at least every 15 s. */
 const SILENT_MS = 30_000;
 
 /** Follows the fleet until the returned function is called. */
@@ -69,7 +74,7 @@ export function follow(find: string, most: number, { news, lost, loggedOut }: Li
   const again = async (): Promise<void> => {
     source?.close();
     lost(heardAt);
-    // A browser does not tell why it got no events.
+    // Check whether the session has ended, because `EventSource` does not report why it failed.
     const status = await fetch('page/session', { signal: AbortSignal.timeout(SILENT_MS) }).then(
       (response) => response.status,
       () => 0,

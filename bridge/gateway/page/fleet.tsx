@@ -1,4 +1,4 @@
-/** The page of the fleet. It shows what the gateway sends and keeps nothing itself. */
+/** Renders the dashboard from the gateway's live updates. It stores no data of its own. */
 import { type JSX, render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { change, follow, type Seen } from './calls.ts';
@@ -11,7 +11,7 @@ import { age, count } from './words.ts';
 
 const FEW = 50;
 const MANY = 500;
-/** Somebody who types causes one question, not one for each letter. */
+/** The debounce delay of the search box, so that typing causes one request instead of one for each letter. */
 const TYPING_MS = 250;
 
 function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
@@ -111,7 +111,7 @@ function summary(counts: Seen['counts']): string {
 function App(): JSX.Element | null {
   const [isOpen, setOpen] = useState<boolean>();
   useEffect(() => {
-    // A link may bring a key. It goes nowhere but to the gateway, and not into the history.
+    // A login link has its key in the fragment. Send it only to the gateway, and remove it from the browser's history.
     const key = location.hash.slice(1);
     history.replaceState(null, '', location.pathname);
     const login = key === '' ? Promise.resolve() : change('POST', 'login', { token: key }).catch(() => undefined);

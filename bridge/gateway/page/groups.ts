@@ -1,4 +1,4 @@
-/** Jobs belong together if their executions are `GROUP:…` and their names `TITLE / PART`, with the same sender, group and title. */
+/** Groups jobs whose execution ids are `GROUP:…` and whose names are `TITLE / PART`, by sender, group and title. */
 
 export interface Member {
   readonly name: string | null;
@@ -8,7 +8,7 @@ export interface Member {
 
 export interface Group<T> {
   readonly key: string;
-  /** Undefined for a job of its own. */
+  /** Undefined for a job that belongs to no group. */
   readonly title: string | undefined;
   readonly rows: T[];
 }
@@ -30,7 +30,7 @@ export function membershipOf({
   };
 }
 
-/** Each group stands where its first row stood. */
+/** Groups the rows. Each group takes the position of its first row. */
 export function grouped<T extends Member>(rows: readonly T[]): Group<T>[] {
   const groups = new Map<string, Group<T>>();
   for (const [at, row] of rows.entries()) {

@@ -1,4 +1,4 @@
-/** One job: its name in a row, the dialog that the name opens, and its cancel button. */
+/** Renders a job's name in a row, the dialog that the name opens, and the job's cancel button. */
 import { type ComponentChildren, createContext, Fragment, type JSX } from 'preact';
 import { useContext, useEffect, useRef, useState } from 'preact/hooks';
 import type { FailureDetail, JobSummary } from '../src/core/history.ts';
@@ -14,7 +14,7 @@ type Detailed = JobSummary & { readonly requires: object; readonly failures: rea
 const OpenJob = createContext<(job: Named) => void>(() => undefined);
 const titleOf = ({ name, executionId }: Named): string => name ?? executionId;
 
-/** The dialog lives outside the lists, so it stays open when its row goes. */
+/** Provides the job details dialog. It is rendered outside the lists, so that it stays open when its row disappears. */
 export function WithJobDetails({ children }: { children: ComponentChildren }): JSX.Element {
   const [job, setJob] = useState<Named>();
   return (

@@ -1,4 +1,4 @@
-/** The list of all jobs, a page at a time. */
+/** Renders the list of all jobs, a page at a time. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { JobPage } from '../src/core/history.ts';
@@ -11,7 +11,7 @@ import { age, reasonOf, stateOf } from './words.ts';
 
 const FILTERS = ['All', 'Waiting', 'Running', 'Finished', 'Succeeded', 'Failed', 'Cancelled'];
 const PAGE_SIZE = 25;
-/** A search gets short pages from the API. This many make one here. */
+/** The maximum number of API requests for one page, because a search may return short pages. */
 const MAX_REQUESTS = 10;
 
 export function Jobs({ find, now }: { find: string; now: number }): JSX.Element {

@@ -1,4 +1,4 @@
-/** The four lists. Each row says what happens, and what a person can do about it. */
+/** Renders the lists of running jobs, the queue, the runners and the recent failures. */
 import { Fragment, type JSX } from 'preact';
 import type { Failure, Machine, Part, TaskQueueRow, Work } from '../src/core/fleet.ts';
 import { Act } from './act.tsx';

@@ -1,4 +1,4 @@
-/** The form that takes the page's token. */
+/** Renders the login form for the dashboard token. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { change } from './calls.ts';

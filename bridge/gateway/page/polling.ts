@@ -1,7 +1,8 @@
+/** Provides the hook that polls the API for the job list and the job details. */
 import { useEffect, useState } from 'preact/hooks';
 
 const POLL_MS = 2_000;
-/** Typing a word causes one request. */
+/** The delay before the first request, so that typing a word causes only one. */
 const DEBOUNCE_MS = 150;
 
 interface Polled<T> {
@@ -9,7 +10,10 @@ interface Polled<T> {
   readonly problem?: string;
 }
 
-/** The latest result of `load`. It starts again when `key` changes, and never returns the result for another key. */
+/**
+ * Polls `load`, and returns its latest result. Polling restarts when `key` changes, and a result for another key is
+ * never returned.
+ */
 export function usePolled<T>(key: string, load: () => Promise<T>): Polled<T> {
   const [latest, setLatest] = useState<Polled<T> & { key: string }>();
   useEffect(() => {

@@ -1,2 +1,2 @@
-/** Vite bundles style sheets. */
+/** Lets TypeScript accept imports of style sheets, which Vite bundles. */
 declare module '*.css';

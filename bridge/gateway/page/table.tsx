@@ -1,4 +1,4 @@
-/** The table that every list of the dashboard uses. */
+/** Renders the table that every list of the dashboard uses. */
 import type { ComponentChildren, JSX } from 'preact';
 import type { Part } from '../src/core/fleet.ts';
 import type { Group } from './groups.ts';
@@ -58,7 +58,7 @@ export function List<T>({
   );
 }
 
-/** `name` repeats the head of the column where there is no room for heads. */
+/** Renders a table cell. `name` labels the cell on screens that are too narrow for column headings. */
 export function Cell({ name, children }: { name: string; children?: ComponentChildren }): JSX.Element {
   return (
     <td data-name={name}>

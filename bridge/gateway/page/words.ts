@@ -1,4 +1,4 @@
-/** Facts as words. */
+/** Formats times, counts, states and advice for the dashboard. */
 import type { Doing, Failure, Machine } from '../src/core/fleet.ts';
 import type { JobSummary } from '../src/core/history.ts';
 
@@ -9,7 +9,7 @@ const UNITS: readonly (readonly [seconds: number, name: string])[] = [
   [1, 's'],
 ];
 
-/** `4 min`: the time from `at` to `now`, in its largest unit. */
+/** Formats the time from `at` to `now` in its largest unit, such as `4 min`. */
 export function age(at: string | null, now: number): string {
   if (at === null) return '–';
   const seconds = Math.max(0, Math.round((now - Date.parse(at)) / 1_000));
@@ -36,7 +36,7 @@ export const STATES: Readonly<Record<Machine['state'], string>> = {
   away: 'offline',
 };
 
-/** What a machine does for a job now. */
+/** Describes a runner's current activity for a job. */
 export function doing({ state, op, stage }: Doing): string {
   if (state === 'offered') return 'starting';
   if (state === 'stopping') return 'stopping';
@@ -46,8 +46,8 @@ export function doing({ state, op, stage }: Doing): string {
 }
 
 /**
- * `0.26x, 0:09 left`: the part of a machine's words about its progress that people look for. It reads the text, because
- * `progress` in ReelBolt's protocol has no field for these figures.
+ * Extracts the speed and the time left from a runner's progress text, such as `0.26x, 0:09 left`. It parses the text
+ * because `progress` in ReelBolt's protocol has no field for these figures.
  */
 export function pace(detail: string | null): string {
   const [speed, left] = [/speed ([\d.]+)x/, /eta ([\d:]+)/].map((pattern) => pattern.exec(detail ?? '')?.[1]);

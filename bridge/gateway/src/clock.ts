@@ -1,9 +1,9 @@
 /**
- * The only source of time in the gateway. Everything waits through a {@link Clock}, so a test can control the time. With
- * several gateways all clocks follow that of the database, because leases are compared between them.
+ * Provides the gateway's time and timers through a {@link Clock}, so that a test can control them. With several
+ * gateways, all clocks follow the database's, because the replicas compare lease times.
  */
 
-/** Milliseconds since 1970, and a way to be called at a moment. */
+/** The time in milliseconds since 1970, and timers. */
 export interface Clock {
   now(): number;
   /** Calls `run` at `at` or as soon after as possible. Returns a function that cancels the call. */
@@ -22,7 +22,7 @@ export const systemClock: Clock = {
   },
 };
 
-/** A clock whose timers all end together, and that can be corrected. */
+/** A clock that can follow the database's time, and cancel all its timers at once. */
 export class GatewayClock implements Clock {
   readonly #pending = new Set<() => void>();
   #aheadMs = 0;
@@ -52,7 +52,7 @@ export class GatewayClock implements Clock {
     return this.#isStopped;
   }
 
-  /** Follows the clock of the database. */
+  /** Adjusts this clock to the database's current time. */
   follow(now: number): void {
     this.#aheadMs = Math.round(now - this.base.now());
   }

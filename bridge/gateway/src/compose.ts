@@ -49,7 +49,7 @@ export async function compose(options: GatewayOptions, publicUrl: () => string) 
   const health = new Health({ ...context, runners });
   const watch = new JobWatch(store, clock);
 
-  // Three events go to a component that is created later: the database is back, a job is claimed, a session is closed.
+  // These callbacks break dependency cycles: each calls a component that is created later.
   const renewAll: Renewals['renewAll'] = (since) => renewals.renewAll(since);
   const offer: JobsInHand['offer'] = (...offered) => jobsInHand.offer(...offered);
   const completeIsDue: JobsInHand['completeIsDue'] = (at) => jobsInHand.completeIsDue(at);

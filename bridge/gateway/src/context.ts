@@ -1,4 +1,6 @@
-/** What nearly every component needs. Each declares its other dependencies itself, and `compose.ts` passes them. */
+/**
+ * Defines the dependencies that nearly every component needs. Each declares its others, and `compose.ts` passes them.
+ */
 import type { EventLog } from '@reelhost/daemon/bounded-log';
 import type { GatewayClock } from './clock.js';
 import type { GatewayLimits } from './core/limits.js';

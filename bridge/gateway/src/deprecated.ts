@@ -1,4 +1,4 @@
-/** Released names that the gateway no longer uses: the export paths `./parts` and `./message-ids`. */
+/** Keeps the released exports of `./parts` and `./message-ids`, which the gateway no longer uses. */
 import { randomUUID } from 'node:crypto';
 import type { Components } from './compose.js';
 

@@ -1,4 +1,4 @@
-/** The command line of `reelhost gateway`. */
+/** Parses the command line of `reelhost gateway`. */
 import { LOG_LEVELS, type LogLevel } from '@reelhost/daemon';
 import { usageOutput } from '@reelhost/daemon/internal';
 import { Command, InvalidArgumentError, Option } from 'commander';

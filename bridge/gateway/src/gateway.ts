@@ -1,6 +1,6 @@
 /**
- * A running gateway and its operations. It connects the components to its port. `close` sends its runners to another gateway
- * or the next start; their leases stay. `crash` ends without a word.
+ * Starts and operates a gateway, by connecting its components to its port. `close` disconnects the runners in an
+ * orderly way, and they keep their leases for another gateway or the next start. `crash` stops without notifying them.
  */
 import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
@@ -33,11 +33,11 @@ import { Silence } from './runners/silence.js';
 import { senderRoute } from './senders/sender-api.js';
 
 const OPEN_API = new URL('../openapi.json', import.meta.url);
-/** A stopping gateway sends its runners away over this time, so that they do not dial the next one all at once. */
+/** A stopping gateway spreads its disconnects over this time, so that the runners do not all reconnect at once. */
 const GOODBYES_WITHIN_MS = 5_000;
 const AT_ONCE = 50;
 
-/** A gateway that listens on all addresses is reached by its first one. Nobody can dial `0.0.0.0`. */
+/** Replaces a wildcard address such as `0.0.0.0`, which nobody can dial, with the first external IPv4 address. */
 export function reachable(url: string, networks = networkInterfaces()): string {
   const own = Object.values(networks)
     .flatMap((addresses) => addresses ?? [])
@@ -45,7 +45,7 @@ export function reachable(url: string, networks = networkInterfaces()): string {
   return url.replace(/\/\/(?:0\.0\.0\.0|\[::\])/, `//${own?.address ?? '127.0.0.1'}`);
 }
 
-/** One function hears the end of all sockets. */
+/** The key under which a socket keeps its connection, so that all sockets can share one `close` handler. */
 const CONNECTION = Symbol('connection');
 
 type OwnedSocket = WebSocket & { [CONNECTION]?: Connection };
@@ -150,7 +150,7 @@ export class Gateway {
     return `${this.#front.url('ws')}/v1/connect`;
   }
 
-  /** The URL of everything else. */
+  /** The base URL for HTTP requests. */
   get url(): string {
     return this.#front.url('http');
   }
@@ -165,7 +165,7 @@ export class Gateway {
     return url.origin;
   }
 
-  /** An address that opens the page and logs in, once and within ten minutes. */
+  /** Returns a link that opens the dashboard and logs in. It works once, within ten minutes. */
   async pageLink(): Promise<string> {
     return `${this.publicUrl}/#${await linkKey(this.parts)}`;
   }
@@ -185,7 +185,10 @@ export class Gateway {
     );
   }
 
-  /** Revokes a device: cancels, bye, 4401. Other gateways do the same within seconds. False if it is unknown. */
+  /**
+   * Revokes a device: cancels its jobs, sends `bye`, and closes its connection with 4401. Other gateways do the same
+   * within seconds. Returns false if the device is unknown.
+   */
   async revokeDevice(deviceId: string): Promise<boolean> {
     return await revoke(this.parts, deviceId);
   }
@@ -216,7 +219,7 @@ export class Gateway {
     }
   }
 
-  /** Sends the runners away in small groups, then stops. Their jobs go on when they are back anywhere. */
+  /** Disconnects the runners in small groups, then stops. Their jobs continue when they reconnect to any replica. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#front.refuseRunners();
@@ -266,7 +269,7 @@ export class Gateway {
     if (welcomed === undefined) return;
     const { identity, link } = welcomed;
     runners.remove(identity.key, connection);
-    // Nobody else would ever write it down if the runner does not come back.
+    // Store the disconnect, and retry after an outage, because nothing else records it if the runner never returns.
     availability.inBackground('closed', () => store.links.closed(identity.key, link, clock.now()));
   }
 

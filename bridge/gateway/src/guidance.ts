@@ -1,6 +1,6 @@
 /**
- * What a person needs who has just started a gateway: a worker for this computer, and the first calls. Everything is
- * written into the state folder, for its owner only.
+ * Helps a user who has just started a gateway: writes the configuration of a local worker into the state folder, for
+ * its owner only, and describes the first commands.
  */
 
 import { join, relative } from 'node:path';
@@ -36,7 +36,7 @@ export function writeWorkerConfig(url: string, stateDir: string, caFile: string 
   writeWhole(join(stateDir, 'worker.toml'), lines.join('\n'));
 }
 
-/** The next steps, in sentences. */
+/** Returns the text that tells the user what to do next. */
 export function guidance(url: string, pageLink: string, stateDir: string, caFile: string | undefined): string {
   const folder = shellWord(relative(process.cwd(), stateDir) || '.');
   const trust = caFile === undefined ? '' : ` --cacert ${folder}/${caFile}`;

@@ -1,6 +1,6 @@
 /**
- * The gateway's process: arguments, state folder, secrets, exit codes. Without any option it keeps its state in SQLite,
- * serves files itself and makes its secrets.
+ * Runs the gateway's process: reads the arguments, prepares the state folder and secrets, and returns an exit code. By
+ * default the gateway keeps its state in SQLite, serves files itself and generates its secrets.
  *
  * Exit codes: 0 stopped, 2 usage, 75 the database is not up, 78 configuration: an unusable address, file or database.
  */
@@ -38,11 +38,11 @@ import { openSqlite, SQLITE_FILE } from './store/sqlite.js';
 
 export { backUp, restore } from './store/backup.js';
 
-/** A new certificate is made at each start. No gateway runs for so long. */
+/** The validity of a generated certificate. It never needs renewal, because each start issues a new one. */
 const OWN_CERTIFICATE_DAYS = 3_650;
 const BUCKET_CHECK_MS = 5_000;
 const GIB = 1024 ** 3;
-/** The certificate of its authority, in the state folder. Engines need it. */
+/** The file in the state folder that holds the gateway's CA certificate, which engine clients need. */
 const AUTHORITY = 'authority.pem';
 
 /** Runs the daemon with arguments as after `reelhost gateway`. Resolves with the exit code once it has ended. */
@@ -58,7 +58,7 @@ export async function run(argv: string[]): Promise<number> {
   const endCrashWatch = exitOnCrash('gateway');
   try {
     const { gateway, stop } = await start(flags, log);
-    // A signal may follow the next line at once.
+    // Install the signal handlers first, because a signal may arrive right after the `gateway.ready` log line.
     const ended = stopped(gateway, log, flags.tlsCert !== undefined);
     log('info', 'gateway.ready', { connectUrl: gateway.connectUrl, url: gateway.url, stateDir: flags.stateDir });
     if (process.stdout.isTTY) {
@@ -172,7 +172,10 @@ async function openDatabase({ stateDir, database, databaseSchema }: Flags): Prom
   return openPostgres(database, databaseSchema);
 }
 
-/** Lists the bucket once, so that a wrong name, region or key stops the start and not the first job. An outage does not. */
+/**
+ * Opens the bucket and lists it once, so that a wrong name, region or key fails the start instead of the first job. An
+ * outage only logs a warning.
+ */
 async function checkedBucket(url: string, flags: Flags, log: EventLog): Promise<FileStore> {
   const options = bucketOptions(url, process.env, flags.bucketCredentialsFile);
   await openBucket({ ...options, timeoutMs: BUCKET_CHECK_MS })
@@ -225,7 +228,7 @@ function read(file: string): string {
   }
 }
 
-/** Resolves when the gateway has ended in order. A second signal ends it at once. */
+/** Stops the gateway at a signal, and resolves when it has stopped. A second signal stops it at once. */
 async function stopped(gateway: Gateway, log: EventLog, reloadsAtHangUp: boolean): Promise<void> {
   // The gateway's timers do not keep the process alive. This one does, until a signal comes.
   const alive = setInterval(() => undefined, 1_000_000);
@@ -241,7 +244,7 @@ async function stopped(gateway: Gateway, log: EventLog, reloadsAtHangUp: boolean
         resolve();
       });
     };
-    // A terminal that closes sends SIGHUP too, and still ends the gateway.
+    // SIGHUP may mean a certificate reload, but if it comes from a closed terminal it still stops the gateway.
     const endSignals = onStopSignal(stop, () => reloadsAtHangUp && isatty(1) === hadTerminal);
   });
   clearInterval(alive);

@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import { expect, it, onTestFinished } from 'vitest';
 import { send } from './outgoing.js';
 
-it('names reelhost to stores and other gateways', async () => {
+it('sends the reelhost user agent to stores and other gateways', async () => {
   const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
   const server = createServer((_request, response) => response.end()).listen(0, '127.0.0.1');
   onTestFinished(() => void server.close().closeAllConnections());

@@ -70,7 +70,7 @@ test('other computers are let in with TLS only [RB-NET-04]', async () => {
   expect(await refusal(78, '--public-url', 'https://gateway.example.com/reel')).toContain('cannot have a path (/reel)');
 });
 
-test('a renewed certificate is served without a restart, and half a renewal changes nothing', async () => {
+test('a renewed certificate is served without a restart, and an incomplete renewal changes nothing', async () => {
   const dir = await scope.tempDir('gateway');
   const wait = { timeoutMs: 120_000 };
   const authority = createAuthority('test', 1);

@@ -1,6 +1,6 @@
 /**
- * A certificate authority of our own, for a gateway in a network without one. The invitations carry the fingerprint of its
- * key, so nobody copies a file.
+ * Creates a private certificate authority, for a gateway in a network that has none. Invitations carry the fingerprint
+ * of its key, so nobody has to copy a certificate file.
  */
 import {
   createECDH,
@@ -32,7 +32,7 @@ export type Authority = {
 const ECDSA_SHA256 = new x509.AlgorithmIdentifier({ algorithm: '1.2.840.10045.4.3.2' });
 const COMMON_NAME = '2.5.4.3';
 
-/** Hosts find the CA that they saved by this name, so its encoding must not change. */
+/** Encodes a certificate's name. Hosts find the CA that they saved by this name, so the encoding must not change. */
 function nameOf(commonName: string): x509.Name {
   const value = new x509.AttributeValue({ utf8String: commonName });
   const attribute = new x509.AttributeTypeAndValue({ type: COMMON_NAME, value });
@@ -59,7 +59,10 @@ function identifierOf(publicKey: KeyObject): Uint8Array {
   return Uint8Array.from(createHash('sha256').update(spki).digest().subarray(0, 20));
 }
 
-/** Strict clients such as Python 3.13 require both. The issuer's serial is left out, because it changes at each start. */
+/**
+ * Returns the subject and authority key identifiers, which strict clients such as Python 3.13 require. The issuer's
+ * serial number is left out, because it changes at each start.
+ */
 function keyIdentifiers({ subjectKey, issuerKey }: Order): x509.Extension[] {
   const keyIdentifier = new x509.KeyIdentifier(identifierOf(createPublicKey(issuerKey)));
   return [
@@ -98,10 +101,10 @@ function certificate(order: Order): string {
   return new X509Certificate(der(signed)).toString();
 }
 
-/** The key that belongs to a secret of 32 bytes. It is always the same. */
+/** Derives the authority's private key deterministically from a secret of 32 bytes. */
 export function authorityKey(secret: Uint8Array): KeyObject {
   const pair = createECDH('prime256v1');
-  // The numbers of this curve end a little below 2^256.
+  // Clear the top bit, because a private key must be below the curve's order, which is slightly less than 2^256.
   pair.setPrivateKey(Buffer.from([(secret[0] ?? 0) & 0x7f, ...secret.subarray(1)]));
   const [d, point] = [pair.getPrivateKey(), pair.getPublicKey()];
   const [x, y] = [point.subarray(1, 33), point.subarray(33)].map((part) => part.toString('base64url')) as [

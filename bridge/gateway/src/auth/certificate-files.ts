@@ -14,7 +14,7 @@ export interface CertificatePair {
 /** The files are polled, because a file watch misses the swapped links of certbot and Kubernetes. */
 const POLL_EVERY_MS = 10_000;
 
-/** Calls `use` with each new pair that is complete, at a poll or at SIGHUP. @returns a function that ends this */
+/** Calls `use` with each new valid pair, at a poll or at SIGHUP. @returns a function that stops following the files */
 export function followCertificate(
   files: CertificatePair,
   initial: CertificatePair,

@@ -21,7 +21,7 @@ test.each([
   for (let text = 0; text < 32; text += 1) expect(isSigned(String(text), FIXED_SIGNATURE, keyOf(hex))).toBe(false);
 });
 
-test('a hello with such a key, stored by an earlier release, is refused', async () => {
+test('a hello is refused if an earlier release stored a key of small order for its device', async () => {
   const device = { publicKey: keyOf(IDENTITY), orgId: 'o', revokedAt: null, disabledAt: null };
   const links = { device: async () => device, useNonce: async () => true };
   const auth = { kind: 'device', deviceId: 'd', ts: new Date(0).toISOString(), nonce: 'n', sig: FIXED_SIGNATURE };
@@ -29,7 +29,7 @@ test('a hello with such a key, stored by an earlier release, is refused', async 
   expect(await checkCredential(auth, links, dialled)).toEqual({ ok: false, code: 4401, why: 'wrong signature' });
 });
 
-test('generated keys pass', () => {
+test('generated keys are accepted', () => {
   for (let count = 0; count < 20; count += 1) {
     const { privateKey } = generateKeyPairSync('ed25519');
     const key = publicKeyOf(String(privateKey.export({ format: 'jwk' }).x));

@@ -1,7 +1,7 @@
 /**
  * Checks the credential of a hello (Connection handshake and authentication). The order matters: first an unknown or
- * revoked device, then the clock, then the signature. Only a good signature uses up its nonce, so a stranger cannot use
- * up the nonces of others. The log gets the exact reason; the peer gets only the close code.
+ * revoked device, then the clock, then the signature. Only a good signature uses up its nonce, so an unauthenticated
+ * client cannot use up the nonces of others. The log gets the exact reason; the peer gets only the close code.
  */
 import { createPublicKey, verify } from 'node:crypto';
 import { Point } from '@noble/ed25519';
@@ -74,7 +74,7 @@ async function checkDevice(auth: Auth & { kind: 'device' }, links: Devices, dial
 export function isSigned(text: string, sig: string, publicKey: string): boolean {
   try {
     const raw = Buffer.from(publicKey, 'base64url');
-    // An earlier release may have stored such a key.
+    // Check the key here too, because an earlier release may have stored a weak one.
     if (!isSoundKey(raw)) return false;
     const key = Buffer.concat([SPKI_HEAD, raw]);
     const spki = createPublicKey({ key, format: 'der', type: 'spki' });
@@ -103,7 +103,10 @@ export function publicKeyOf(text: string): string {
   return raw.toString('base64url');
 }
 
-/** node:crypto accepts keys of small order, for which one fixed signature verifies any text. */
+/**
+ * Rejects invalid keys and those of small order. node:crypto accepts the latter, although one fixed signature then
+ * verifies any text.
+ */
 function isSoundKey(raw: Uint8Array): boolean {
   try {
     return !Point.fromBytes(raw).isSmallOrder();

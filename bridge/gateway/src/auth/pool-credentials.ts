@@ -1,18 +1,21 @@
 /**
- * The credentials of pool workers, one a line. While they are replaced, the old one and the new one are both valid. Once
- * the old line is gone, it opens nothing any more, and the connections that it opened end.
+ * Holds the credentials of pool workers, one per line. During a rotation, the old and the new line are both valid. Once
+ * the old line is removed, it is refused, and the connections that used it are closed.
  */
 import { isSameSecret } from './same-secret.js';
 
 export class PoolCredentials {
   #valid: readonly string[] = [];
 
-  /** `read` returns the text. It is called again and again, because the file may change. */
+  /** `read` returns the credentials' text. It is called repeatedly, because the file may change. */
   constructor(private readonly read: () => string) {
     this.refresh();
   }
 
-  /** Reads the text again. An empty one changes nothing: most likely somebody writes the file just now. @throws {Error} */
+  /**
+   * Reloads the credentials. An empty text is ignored, because the file is probably being rewritten.
+   * @throws {Error}
+   */
   refresh(): void {
     const lines = this.read().split('\n');
     const found = lines.map((line) => line.trim()).filter((line) => line !== '');
@@ -27,7 +30,7 @@ export class PoolCredentials {
     return this.known(given) !== undefined;
   }
 
-  /** The valid line that is the same, so that thousands of workers keep one text. */
+  /** Returns the stored credential that equals `given`, if any, so that thousands of workers can share one string. */
   known(given: string): string | undefined {
     return this.#valid.filter((one) => isSameSecret(given, one))[0];
   }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { JobTokens } from './tokens.js';
 
-test('any bytes are a key, and a token is valid only for its key, job and epoch, by the given clock', () => {
+test('any bytes work as a key, and a token is valid only for its key, job and epoch, until it expires', () => {
   const wanted = { jobId: 'j', epoch: 1, now: 9_999 };
   const other = new JobTokens(Buffer.from('another key'));
   for (let byte = 0; byte < 256; byte += 1) {

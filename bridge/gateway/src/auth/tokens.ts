@@ -1,6 +1,7 @@
 /**
- * Job tokens: HS256 JWTs with {jobId, sessionId?, epoch, orgId, exp} (Job token). Their key never leaves the gateways of
- * one database. A token is a secret: the gateway sends it in an assign and compares it later, but never writes it down.
+ * Signs and verifies job tokens, which are HS256 JWTs with {jobId, sessionId?, epoch, orgId, exp} (Job token). Only the
+ * gateways of one database have the key. A token is a secret: the gateway sends it in an assign, but never writes it to
+ * the database or the log.
  */
 import { createHmac, timingSafeEqual, webcrypto } from 'node:crypto';
 import { compactVerify, decodeJwt, SignJWT } from 'jose';
@@ -14,21 +15,21 @@ export interface TokenClaims {
   readonly exp: number;
 }
 
-/** What a token must speak for. `now` is the gateway's clock, in milliseconds. */
+/** The job and epoch that a token must match. `now` is the gateway's time in milliseconds. */
 interface Wanted {
   readonly jobId: string;
   readonly epoch: number;
   readonly now: number;
 }
 
-/** No `typ`: in a rolling upgrade, 0.1.0 accepts only this header. */
+/** The header has no `typ`, because a replica of 0.1.0 accepts only this form during a rolling upgrade. */
 const HEADER = { alg: 'HS256' };
 const NOT_VALID = 'the token is not valid';
 
 /** Signs and checks tokens. */
 export class JobTokens {
   readonly #secret: Buffer;
-  /** Given bytes, jose would import them again for every token. */
+  /** The key is imported once, because jose would import raw bytes again for every token. */
   #key: Promise<webcrypto.CryptoKey> | undefined;
 
   constructor(secret: Uint8Array) {
@@ -39,7 +40,10 @@ export class JobTokens {
     return await new SignJWT({ ...claims }).setProtectedHeader(HEADER).sign(await this.#importedKey());
   }
 
-  /** Why a token does not speak for this job and epoch now, or undefined if it does. Holds nothing of the token. */
+  /**
+   * Returns why a token is not valid for this job and epoch now, or undefined if it is. The reason never quotes the
+   * token.
+   */
   async verify(token: string, wanted: Wanted): Promise<string | undefined> {
     try {
       await compactVerify(token, await this.#importedKey(), { algorithms: [HEADER.alg] });
@@ -49,7 +53,7 @@ export class JobTokens {
     return flawOfClaims(token, wanted);
   }
 
-  /** Whether a token is one that this gateway has minted and kept. Cheaper than a whole check. */
+  /** Compares a token in constant time with one that this gateway has signed. This is cheaper than {@link verify}. */
   isSame(token: string, minted: string): boolean {
     const bytes = (text: string): Buffer => Buffer.from(text, 'utf16le');
     return token.length === minted.length && timingSafeEqual(bytes(token), bytes(minted));
@@ -78,7 +82,10 @@ export class JobTokens {
   }
 }
 
-/** Only for a token whose signature holds, which this class has therefore written. */
+/**
+ * Returns why a token's claims do not match, if they do not. Verify the signature first, because their shape is
+ * trusted.
+ */
 function flawOfClaims(token: string, { jobId, epoch, now }: Wanted): string | undefined {
   const claims = decodeJwt<TokenClaims>(token);
   if (claims.exp * 1000 <= now) return 'the token has expired';

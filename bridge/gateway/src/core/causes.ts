@@ -1,11 +1,11 @@
-/** Why a connected runner takes no work, in the words that the dashboard, the CLI and waiting reasons share. */
+/** Describes why a connected runner takes no work. The dashboard, the CLI and waiting reasons share these words. */
 
 /** What a runner reported in its latest `drain`. Times are RFC 3339, by the gateway's clock. */
 export interface Drain {
-  /** `drain.cause`, or `drain.reason` if the runner sent none. An open set. */
+  /** `drain.cause`, or `drain.reason` if the runner sent none. Runners may send codes that are unknown here. */
   readonly code: string;
   readonly since: string;
-  /** When it ends by itself. */
+  /** When the drain ends without any action, or null. */
   readonly until: string | null;
   /** The owner's note. Untrusted. */
   readonly note: string | null;
@@ -13,7 +13,7 @@ export interface Drain {
 
 export interface Cause extends Drain {
   readonly text: string;
-  /** Somebody must repair something. False for a pause or a shutdown. */
+  /** Whether the cause needs a repair. False for a pause or a shutdown. */
   readonly isFault: boolean;
 }
 

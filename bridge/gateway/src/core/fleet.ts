@@ -1,6 +1,6 @@
 /**
- * The fleet as people look at it: what waits, which machines are there, what they do, what failed. A snapshot is made
- * once for all who look. {@link viewOf} cuts it to what one of them has asked for, so that an answer stays small.
+ * Defines the fleet's status: the queue, the runners (machines), their jobs and the failures. All viewers share one
+ * snapshot, which {@link viewOf} filters and truncates for each request, so that responses stay small.
  */
 import type { Cause } from './causes.js';
 import type { Quarantine } from './quarantine.js';
@@ -14,27 +14,29 @@ export interface QueueRow {
   /** When the job that has waited longest was created. */
   readonly oldestAt: string | null;
   readonly held: number;
-  /** Waiting jobs that no connected machine can do. */
+  /** The number of waiting jobs that no connected runner can take. */
   readonly unserved: number;
-  /** The organisation of some of them, or null. */
+  /** The organisation of some of the unserved jobs, or null. */
   readonly unservedOrg: string | null;
-  /** Why those wait, or null. */
+  /** Why the unserved jobs wait, or null. */
   readonly unservedWhy: string | null;
 }
 
-/** Waiting and held jobs of one task, or with `task` null those of one type that run no task. */
+/** Waiting and held jobs of one task. If `task` is null, the row counts the jobs of one type that run no task. */
 export interface TaskQueueRow extends QueueRow {
   readonly task?: string | null;
 }
 
-/** `draining`: the machine itself takes no new work. `paused`: somebody paused it here. */
+/**
+ * `draining`: the runner itself takes no new work. `paused`: the operator has paused it. `away`: it is disconnected.
+ */
 export type MachineState = 'online' | 'paused' | 'draining' | 'quarantined' | 'away';
 
-/** What a machine does for a job. */
+/** A runner's current activity for one job. */
 export interface Doing {
-  /** `away`: the machine may come back to the job while its lease runs. */
+  /** `away` means that the runner is disconnected. It may resume the job until the lease expires. */
   readonly state: 'offered' | 'running' | 'stopping' | 'away';
-  /** The op that runs now. Only the gateway of the machine knows its name. */
+  /** The running op. Only the gateway to which the runner is connected knows its name. */
   readonly op: string | null;
   readonly stage: string | null;
   readonly percent: number | null;
@@ -42,44 +44,44 @@ export interface Doing {
 
 export interface OfferedTask {
   readonly name: string;
-  /** It holds only for this task. */
+  /** The runner's quarantine for this task alone, or null. */
   readonly quarantine: Quarantine<string> | null;
 }
 
 export interface Machine {
   /** `device:<id>` or `pool:<name>`. */
   readonly key: string;
-  /** The name that it gave itself, or its id. */
+  /** The name that the runner gave itself, or its id. */
   readonly name: string;
   readonly kind: 'Desktop' | 'CloudPool';
   readonly orgId: string | null;
   readonly state: MachineState;
-  /** Also while it is away. */
+  /** Whether the operator has paused the runner, even if it is disconnected. */
   readonly isPaused: boolean;
-  /** Why it is `paused` or `draining`. A runner that is away can have only the operator's pause. */
+  /** Why the runner is `paused` or `draining`. A disconnected runner can have only the operator's pause. */
   readonly causes: readonly Cause[];
-  /** When its state began. Null if nobody knows. */
+  /** When the runner entered its state, or null if that is unknown. */
   readonly since: string | null;
   readonly slots: number;
   readonly version: string | null;
-  /** Whether the gateway gives it no work because it is too old. */
+  /** Whether the runner gets no work because its version is below the gateway's minimum. */
   readonly isOutdated: boolean;
-  /** Also during the trial that follows it. */
+  /** The runner's quarantine, or null. It stays set during the trial that follows the quarantine. */
   readonly quarantine: Quarantine<string> | null;
-  /** The tasks that it offers, or offered when it was last connected. */
+  /** The tasks that the runner offers, or offered when it was last connected. */
   readonly tasks: readonly OfferedTask[];
-  /** It is connected, but advertises no job type. */
+  /** Whether the runner is connected but advertises no job type. */
   readonly offersNothing: boolean;
-  /** When it last reported that another host uses its identity, if that was within a day. */
+  /** When the runner last reported that another host uses its identity, if that was within a day. */
   readonly sharedKeyAt: string | null;
   readonly ffmpegVersion: string | null;
   readonly labels: readonly string[];
   readonly jobs: number;
-  /** The oldest of its jobs. */
+  /** The activity of the runner's oldest job, or null. */
   readonly doing: Doing | null;
 }
 
-/** A job in the hands of a machine. */
+/** A job that is assigned to a runner. */
 export interface Work extends Doing {
   readonly jobId: string;
   readonly name: string | null;
@@ -92,11 +94,11 @@ export interface Work extends Doing {
   readonly executionId: string;
   readonly machine: string;
   readonly startedAt: string | null;
-  /** Speed and time left, in the words of the machine. */
+  /** The runner's own text about its speed and the time left. */
   readonly detail: string | null;
 }
 
-/** A job that failed, or that its machine lost; or one of its ops that failed. */
+/** A job that failed or whose runner was lost, or a failed op of a job. */
 export interface Failure {
   readonly jobId: string;
   readonly name: string | null;
@@ -111,7 +113,7 @@ export interface Failure {
   readonly op: string | null;
   readonly machine: string | null;
   readonly at: string;
-  /** `input`: the order is wrong. `runner`: the machine failed. `platform`: the machine was lost. */
+  /** `input`: the request was wrong. `runner`: the runner failed. `platform`: the runner was lost. */
   readonly reason: 'input' | 'runner' | 'platform';
   readonly code: string;
   readonly message: string;
@@ -119,7 +121,7 @@ export interface Failure {
   readonly taskQuarantine?: Quarantine<string> | null;
 }
 
-/** Everything, as it was at one moment. */
+/** The whole fleet's status at one moment. */
 export interface Snapshot {
   readonly queue: readonly QueueRow[];
   readonly taskQueue?: readonly TaskQueueRow[];
@@ -129,13 +131,13 @@ export interface Snapshot {
   readonly candidates?: readonly Candidate[];
 }
 
-/** A part of a list, and how long the list is. */
+/** The first rows of a list, and the list's total length. */
 export interface Part<T> {
   readonly total: number;
   readonly list: readonly T[];
 }
 
-/** What somebody sees. `counts` are those of the whole fleet, whatever was asked; `faulty` is a part of `draining`. */
+/** A filtered view of the fleet. `counts` ignores the filter, and its `faulty` runners also count as `draining`. */
 export interface Fleet {
   readonly counts: Readonly<Record<MachineState | 'faulty' | 'waiting' | 'held' | 'slots', number>>;
   readonly queue: Part<QueueRow>;
@@ -146,13 +148,13 @@ export interface Fleet {
   readonly failures: Part<Failure>;
 }
 
-/** `find` keeps rows that contain this text. `most` limits each list. */
+/** A viewer's query. `find` keeps the rows that contain this text, and `most` is the maximum length of each list. */
 export interface Question {
   readonly find: string;
   readonly most: number;
 }
 
-/** Rows of each list, unless more are asked for. */
+/** The default number of rows in each list. */
 export const USUAL_ROWS = 50;
 export const MOST_ROWS = 1_000;
 
@@ -198,7 +200,7 @@ function has(row: { readonly causes?: readonly Cause[] }, wanted: string): boole
   return values.some((value) => typeof value === 'string' && value.toLowerCase().includes(wanted));
 }
 
-/** A text of a stranger, cut to what a row can show. */
+/** Truncates a text to at most `most` characters, and marks the cut with an ellipsis. */
 export function short(text: string, most: number): string {
   return text.length <= most ? text : `${text.slice(0, most - 1)}…`;
 }

@@ -1,4 +1,4 @@
-/** Jobs as the job list and the dashboard show them. */
+/** Defines the fields of a job that the job list and the dashboard show. */
 import type { JobState } from './transitions.js';
 import type { Waiting } from './waiting.js';
 
@@ -19,7 +19,7 @@ export interface JobSummary {
   readonly sender?: string | undefined;
   readonly state: JobState;
   readonly jobType: string;
-  /** The offered task that it runs, or null. */
+  /** The offered task that the job runs, or null. */
   readonly task: string | null;
   readonly target: string;
   readonly orgId: string;
@@ -40,7 +40,7 @@ export interface JobPage {
   readonly next: string | null;
 }
 
-/** A failed op, or with `op` null the failure of a whole job. */
+/** A failed op. If `op` is null, the whole job failed. */
 export interface FailureDetail {
   readonly at: string;
   readonly op: string | null;

@@ -1,4 +1,4 @@
-/** The limits of a gateway, each with its default: the document's value, or our own where it has none. */
+/** Defines the gateway's limits. Each default is the specification's value, if it has one. */
 import {
   ASSIGN_ANSWER_SEC,
   CANCEL_GRACE_SEC,
@@ -7,69 +7,75 @@ import {
   LEASE_SEC,
 } from '@reelhost/reelbolt-protocol';
 
-/** Times in milliseconds, sizes in bytes. */
+/** Times are in milliseconds, and sizes in bytes. */
 export interface GatewayLimits {
   /** A connection without a hello is closed after this time. */
   readonly helloWithinMs: number;
-  /** Duration of a lease. A claim and each valid entry in a heartbeat start it again. */
+  /** The duration of a lease. A claim and each valid entry in a heartbeat restart it. */
   readonly leaseMs: number;
   /** An assign without an answer counts as rejected after this time. */
   readonly acceptWithinMs: number;
   readonly reaperEveryMs: number;
   /** A connection without a message is dead after this time. */
   readonly deadAfterMs: number;
-  /** `heartbeatSec` of welcome. */
+  /** The heartbeat interval, which the `welcome` message announces as `heartbeatSec`. */
   readonly heartbeatEveryMs: number;
-  /** `graceSec` of cancel. */
+  /** The time that a runner gets to stop a job, which the `cancel` message announces as `graceSec`. */
   readonly cancelGraceMs: number;
-  /** The answer to `close` ends the job after this time. A `complete` within it does so at once, and may bring a result. */
+  /**
+   * How long a job waits for the runner's `complete`, which may carry a result, after the answer to its `close` op. The
+   * job then ends without it.
+   */
   readonly completeAfterCloseMs: number;
   /** The HTTP request for an op ends this long after its timeoutSec, so that the runner's own `timeout` can arrive. */
   readonly opAnswerGraceMs: number;
   /** After a rejection the gateway does not offer the job to the same runner for this long. */
   readonly rejectCooldownMs: number;
-  /** `attempt < maxAttempts` of one-shot jobs. */
+  /** A one-shot job whose lease expires is retried until it has had this many attempts. */
   readonly maxAttempts: number;
-  /** Fair share: concurrent CloudPool jobs of an organisation that has no number of its own. */
+  /** The maximum number of concurrent CloudPool jobs of an organisation that has no limit of its own. */
   readonly cloudPoolSlotsPerOrg: number;
-  /** Added to queued + running by the scaling signal. */
+  /** The spare slots that the scaling signal adds to the number of queued and running jobs. */
   readonly scalingBuffer: number;
-  /** Welcome names this version. An older runner gets no work. */
+  /** The minimum runner version, which `welcome` announces. An older runner gets no work. */
   readonly minAgentVersion: string | undefined;
-  /** Job types that are not sessions. None in v1; the lifecycle reserves them. */
+  /** The job types that run without a session. Protocol v1 has none, but its job lifecycle provides for them. */
   readonly oneShotJobTypes: readonly string[];
-  /** Lease renewals of all runners are written together, this long after the last time. */
+  /** The minimum interval between writes of lease renewals. One write covers all runners. */
   readonly renewEveryMs: number;
-  /** An op waits this long for a replica that cannot be reached, or for its successor. */
+  /** How long an op waits while its runner's replica is unreachable, so that the runner can reconnect elsewhere. */
   readonly ownerAwayMs: number;
-  /** After the database was away, no lease is ended for this long. Runners renew first. */
+  /** The grace period after a database outage, in which no lease expires, so that runners can renew first. */
   readonly calmAfterOutageMs: number;
-  /** While the database is away, the gateway renews the leases of its runners without it, for this long. */
+  /** For how long the gateway renews its runners' leases in memory during a database outage. */
   readonly vouchForMs: number;
-  /** Proven hellos of one runner in a minute. */
+  /** The maximum number of authenticated hellos of one runner in a minute. */
   readonly maxDialsPerMinute: number;
-  /** Connections of one address that have not proven who they are. */
+  /** The maximum number of WebSockets from one address that have not been welcomed yet. */
   readonly maxStrangersPerAddress: number;
-  /** TCP connections of one address that have shown no credential. */
+  /** The maximum number of unauthenticated TCP connections from one address. */
   readonly maxNewcomersPerAddress: number;
   /** An invitation can be used for this time. */
   readonly invitationMs: number;
-  /** Wrong codes in a minute, from one address and from all. */
+  /** The maximum number of wrong invitation codes in a minute, from one address and in total. */
   readonly maxPairingTriesPerAddress: number;
   readonly maxPairingTries: number;
-  /** Text that waits for a runner which does not read. Beyond it the connection ends. */
+  /** The maximum size of the unsent messages for one runner. Beyond it the gateway closes the connection. */
   readonly maxUnsentBytes: number;
-  /** Messages of one runner that wait for their turn, or for the database. Beyond them the gateway stops reading it. */
+  /** The maximum size of one runner's unprocessed messages. Beyond it the gateway stops reading from the runner. */
   readonly maxBacklogBytes: number;
-  /** The same of all runners, with messages that are not complete. Beyond it those with the most are closed. */
+  /**
+   * The maximum size of all runners' unprocessed and partly received messages. Beyond it the connections with the
+   * largest backlogs are closed.
+   */
   readonly maxBacklogBytesInAll: number;
-  /** The same of all connections without a welcome. */
+  /** Like `maxBacklogBytesInAll`, for the connections that have not been welcomed yet. */
   readonly maxStrangerBytesInAll: number;
   /** An ended job is kept for this time, with its idempotency key. */
   readonly keepJobsMs: number;
   /** A runner is quarantined when this many different pieces of work fail in a row through its fault. */
   readonly quarantineAfter: number;
-  /** The first quarantine. Each failed trial doubles it, up to the longest. */
+  /** The duration of the first quarantine. Each failed trial doubles it, up to `longestQuarantineMs`. */
   readonly quarantineMs: number;
   readonly longestQuarantineMs: number;
 }

@@ -1,6 +1,6 @@
 /**
- * Where an op of the engine is served (Session ops). The session's row names the gateway to which its runner was
- * connected last. While the lease runs, a runner that is away may come back, so its op waits.
+ * Decides which gateway serves an op (Session ops). The database names the gateway to which the session's runner last
+ * connected. An op waits for a disconnected runner until the lease expires, because the runner may come back.
  */
 import { isTerminal, type JobState } from './transitions.js';
 
@@ -14,7 +14,7 @@ export interface KnownSession {
   readonly address: string | null;
 }
 
-/** `here`: this gateway serves it, or waits for the runner. */
+/** `here` means that this gateway serves the op, or waits for the runner to reconnect. */
 export type OpRoute =
   | { readonly kind: 'here' }
   | { readonly kind: 'elsewhere'; readonly instance: string; readonly address: string | null }

@@ -1,8 +1,8 @@
 /**
- * When a runner that keeps failing gets no work. A quarantine is never stored: it follows from the runner's strikes, so
- * all replicas agree on it, also after a restart. A strike is a failure of the host since its last successful job.
+ * Decides when a runner that keeps failing gets no work. A strike is a failure of the host since its last successful
+ * job. A quarantine is computed from the strikes and never stored, so all replicas agree on it, even after a restart.
  *
- * The strikes of an offered task are counted by themselves, and their quarantine holds only for that task.
+ * The strikes of an offered task are counted separately, and their quarantine applies only to that task.
  */
 import type { GatewayLimits } from './limits.js';
 
@@ -12,9 +12,9 @@ export interface Strike {
   readonly failedAt: number;
   readonly code: string;
   readonly message: string;
-  /** The input may be the cause. Such a strike begins no quarantine, but it is a failed trial. */
+  /** Whether the input may be the cause. Such a strike starts no quarantine, but counts as a failed trial. */
   readonly isExcused?: boolean;
-  /** When its job began. */
+  /** When the failed job started. */
   readonly startedAt?: number | null;
 }
 
@@ -22,18 +22,18 @@ export interface Strike {
 export interface Quarantine<Time = number> {
   readonly since: Time;
   readonly until: Time;
-  /** Different pieces of work that failed. */
+  /** The number of different pieces of work that failed. */
   readonly failures: number;
   readonly code: string;
   readonly message: string;
 }
 
-/** The code of a task whose executor has died. */
+/** The error code of a task whose executor has died. */
 export const CRASH = 'executor_lost';
 
 type Rules = Pick<GatewayLimits, 'quarantineAfter' | 'quarantineMs' | 'longestQuarantineMs'>;
 
-/** `strikes` are those of one runner, oldest first. */
+/** Returns the quarantine that one runner's strikes cause, if any. Pass the strikes oldest first. */
 export function quarantineOf(strikes: readonly Strike[], rules: Rules): Quarantine | undefined {
   const works = new Set<string>();
   let quarantine: Quarantine | undefined;
@@ -41,7 +41,7 @@ export function quarantineOf(strikes: readonly Strike[], rules: Rules): Quaranti
   let until = 0;
   let crashedAt = Number.NEGATIVE_INFINITY;
   for (const { workId, failedAt, code, message, isExcused, startedAt } of strikes) {
-    // A crash of an executor ends all jobs that it runs, whichever of them has caused it.
+    // Count an executor's crash once, because it ends all running jobs, whichever of them caused it.
     const isSameCrash = code === CRASH && (startedAt ?? failedAt) < crashedAt;
     if (code === CRASH && !isSameCrash) crashedAt = failedAt;
     if (isExcused !== true && !isSameCrash) works.add(workId);

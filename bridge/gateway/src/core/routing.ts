@@ -1,10 +1,9 @@
 /**
- * Which runner gets which job (Routing and targets; Capabilities, rules). A runner gets only jobs of its target and
- * organisation whose `requires` it meets, and only for a free slot. The highest priority goes first, then the oldest
- * job.
+ * Decides which runner gets which job (Routing and targets; Capabilities, rules). A runner with a free slot gets only
+ * jobs of its target and organisation whose `requires` it meets. The highest priority goes first, then the oldest job.
  *
- * A lane is all waiting jobs that ask for the same: target, organisation, job type, requirements and avoided runners.
- * A lane fits a runner as a whole or not at all, so a claim never reads past jobs that nobody here can do.
+ * A lane holds the waiting jobs that have the same target, organisation, job type, requirements and avoided runners. A
+ * runner matches a lane as a whole, so a claim never has to skip over jobs that no runner of this gateway can take.
  */
 import type { Capabilities } from '@reelhost/reelbolt-protocol';
 import { isKeptForTasks, type Requirements, unmetRequirements } from '@reelhost/reelbolt-protocol/requirements';
@@ -13,7 +12,7 @@ import { taskOpOf } from './task-ops.js';
 /** Where a job may run. Only the engine moves a job to another target, and only while it is queued. */
 export type Target = 'CloudPool' | 'OrgRunner';
 
-/** The peer, after its hello was verified. */
+/** A runner's identity, as verified from its hello. */
 export interface RunnerIdentity {
   /** `device:<id>` or `pool:<workerName>`. Jobs belong to this key, not to a connection. */
   readonly key: string;
@@ -30,11 +29,11 @@ export interface Lane {
   readonly jobType: string;
   readonly runtimeImageDigest: string | null;
   readonly fontsetVersion: string | null;
-  /** Absent if the jobs ask for no more than the specification's pins. */
+  /** Absent if the jobs avoid no runner, and require nothing beyond `runtimeImageDigest` and `fontsetVersion`. */
   readonly needs?: {
     readonly requires: Requirements;
     readonly avoidRunners: readonly string[];
-    /** Runners that the jobs' specs have long failed to reach. They still get offers. */
+    /** The runners to which the jobs' specs have repeatedly failed to transfer in time. They still get offers. */
     readonly slowRunners?: readonly string[];
   };
 }
@@ -55,7 +54,7 @@ export interface Taker {
   readonly freeSlots: number;
   /** Whether this runner has just rejected the job. */
   readonly hasRejected: (jobId: string) => boolean;
-  /** How many more jobs of this task it may get. Default: as many as it has slots. */
+  /** Returns how many more jobs of this task the runner may get. By default only its free slots limit them. */
   readonly roomFor?: (taskOp: string) => number;
 }
 
@@ -71,7 +70,10 @@ export function servesJobType({ jobType, requires }: Omit<Demand, 'maxOutputByte
   return capabilities.jobTypes.includes(jobType) && !isKeptForTasks(jobType, requires, capabilities);
 }
 
-/** All that these capabilities lack for a job, each as `name: value`. A null or absent pin requires nothing. */
+/**
+ * Lists the job's requirements that these capabilities do not meet, each as `name: value`. A null or absent requirement
+ * is always met.
+ */
 export function allUnmet({ jobType, requires, maxOutputBytes }: Demand, capabilities: Offer): string[] {
   if (!servesJobType({ jobType, requires }, capabilities)) return [`jobType: ${jobType}`];
   const lacks = unmetRequirements(requires, capabilities);
@@ -111,8 +113,9 @@ export function queueOrder(a: Pick<WaitingJob, 'priority' | 'seq'>, b: Pick<Wait
 }
 
 /**
- * Gives waiting jobs to runners, the one with the most free slots first. A task has its own limits on each host, so its
- * job goes to the runner with the fewest jobs. `room` has the pool slots that each organisation still may use.
+ * Distributes waiting jobs among runners, preferring the runner with the most free slots. A task's job goes to the
+ * runner with the fewest jobs instead, because each host has its own limits for a task. `room` holds each
+ * organisation's remaining pool slots.
  */
 export function shareOut<T extends Taker>(
   waiting: readonly WaitingJob[],

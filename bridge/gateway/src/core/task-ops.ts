@@ -1,4 +1,4 @@
-/** Offered tasks, which a gateway knows as the ops `task.NAME`. docs/reference/remote-protocol.md, Offered tasks. */
+/** Maps offered tasks to their ops, `task.NAME`. See docs/reference/remote-protocol.md, Offered tasks. */
 import type { Requirements } from '@reelhost/reelbolt-protocol/requirements';
 
 export const TASK_OP_PREFIX = 'task.';

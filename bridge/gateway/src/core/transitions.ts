@@ -1,9 +1,9 @@
 /**
- * The life of a job as a table of events and states (Job lifecycle, leases and fencing). Every statement that changes a
- * job's state is made from this table, so no statement can allow what the table forbids. An event without an entry
- * changes nothing.
+ * Defines a job's states and the events that change them (Job lifecycle, leases and fencing). Every SQL statement that
+ * changes a job's state is generated from this table, so none can allow what the table forbids. An event without an
+ * entry changes nothing.
  *
- * A job that its engine client reports as failed stops like a cancelled one, and ends as Failed in place of Cancelled.
+ * A job that its engine client reports as failed stops like a cancelled one, but ends as Failed.
  */
 
 /** Job states; the last four are terminal. */

@@ -1,4 +1,4 @@
-/** Why a job waits. It applies the rules of routing one after the other, and names the first that leaves no runner. */
+/** Explains why a job waits. It applies the routing rules in order, and reports the first one that leaves no runner. */
 import type { Capabilities } from '@reelhost/reelbolt-protocol';
 import { isKeptForTasks } from '@reelhost/reelbolt-protocol/requirements';
 import {
@@ -16,14 +16,14 @@ import { taskOf, taskOpOf } from './task-ops.js';
 export interface Candidate {
   readonly identity: RunnerIdentity;
   readonly capabilities: Capabilities;
-  /** Why it gets no work now, for example `paused`. */
+  /** What blocks the runner from getting any work now, such as `paused`. */
   readonly obstacle: string | undefined;
   readonly freeSlots: number;
-  /** Why it gets no job of a task, by the task's op. */
+  /** What blocks the runner from getting the jobs of a task, keyed by the task's op. */
   readonly taskObstacles?: ReadonlyMap<string, string>;
-  /** The tasks that could not start on it now. Undefined if it does not report them. */
+  /** The ops of the tasks that could not start on the runner now. Undefined if it does not report them. */
   readonly blockedOps?: readonly string[] | undefined;
-  /** The start of the newest job that it holds. */
+  /** When the runner's newest job started. */
   readonly startedAt: string | null;
 }
 
@@ -32,16 +32,21 @@ export interface Waiting {
   readonly message: string;
   /** What the closest runner lacks. */
   readonly unmet: string | null;
-  /** Runners that could take the job. */
+  /** The number of runners that could take the job. */
   readonly runners: number;
   readonly freeSlots: number;
-  /** Only for a task that some runner could take: those with a free slot that report no obstacle to its start. */
+  /**
+   * The number of runners with a free slot that report that the task could start. Set only for a task that some runner
+   * could take.
+   */
   readonly readyRunners?: number;
-  /** The latest start of a job that those runners hold. */
+  /** The latest start time among the current jobs of the runners that could take this job. */
   readonly movedAt: string | null;
 }
 
-/** A gateway does not know why a runner with a free slot rejects a job. This is the cause that lasts. */
+/**
+ * The gateway does not know why a runner with a free slot rejects a job, so the message names the long-lasting cause.
+ */
 const HAS_FREE_SLOT =
   'a matching runner has a free slot; a host may decline a job, as it does for 2 minutes after its owner cancels it';
 
@@ -89,7 +94,10 @@ export function obstacleFor(lane: Lane, { obstacle, taskObstacles }: Candidate):
   return obstacle ?? taskObstacles?.get(taskOpOf(lane) ?? '');
 }
 
-/** Names no other organisation, because an engine may show the message to its customer. */
+/**
+ * Explains why no runner serves the lane. The text names no other organisation, because an engine may show it to its
+ * customer.
+ */
 function whyNoRunner(lane: Lane, candidates: readonly Candidate[]): string {
   const { jobType, target, orgId } = lane;
   const isPool = target === 'CloudPool';

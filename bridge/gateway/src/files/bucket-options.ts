@@ -1,10 +1,10 @@
-/** Where a bucket is, in which region, and with which credentials. */
+/** Reads a bucket's endpoint, region and credentials. */
 import { readSettingsFile } from '@reelhost/daemon/internal';
 
 export interface BucketCredentials {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
-  /** Temporary credentials have one. A signed URL expires with them. */
+  /** Set for temporary credentials. A signed URL expires when they do. */
   readonly sessionToken?: string;
 }
 
@@ -45,7 +45,7 @@ export function bucketOptions(url: string, env: NodeJS.ProcessEnv, credentialsFi
     );
   }
   const endpoint = new URL(url).origin;
-  // On Amazon's own hosts AWS_REGION names the host's region, which need not be the bucket's.
+  // On Amazon's servers, AWS_REGION names the server's region, which need not be the bucket's.
   const region = amazonRegion(endpoint) || env['AWS_REGION'] || env['AWS_DEFAULT_REGION'] || defaultRegion(endpoint);
   const place = { endpoint, bucket: decodeURIComponent(bucket), region };
   if (credentialsFile !== undefined) {

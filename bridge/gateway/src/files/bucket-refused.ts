@@ -1,8 +1,9 @@
 import { FileError } from './file-store.js';
 
 /**
- * The bucket refuses a request, and would refuse it again. Programs that call `openBucket` catch it as `store_failed`, so
- * an engine client knows it by `isLasting`. Only the gateway's API calls it `store_refused`, because clients wait after a 502.
+ * Defines the error for a request that the bucket would refuse again. Its code is `store_failed`, which programs that
+ * call `openBucket` expect, so an engine client recognizes it by `isLasting`. Only the gateway's API reports it as
+ * `store_refused`, because clients wait and retry after a 502.
  */
 export class BucketRefused extends FileError {
   readonly isLasting = true;

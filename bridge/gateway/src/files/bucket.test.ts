@@ -74,7 +74,7 @@ test.each([
   expect(tokens).toHaveLength(3);
 });
 
-test("a final error has the store's words, and a missing bucket is not a missing object", async () => {
+test("a final error quotes the store's message, and a missing bucket is not a missing object", async () => {
   const { url } = await store([403, 'AccessDenied'], [404, 'NoSuchBucket']);
   const bucket = openBucket(bucketOptions(url, KEYS));
   await expect(bucket.list('')).rejects.toThrow("403 AccessDenied to GET: it's so");
@@ -98,7 +98,7 @@ test.each([
   [501, 'NotImplemented'],
   [400, 'InvalidRequest'],
   [400, 'KMS.DisabledException'],
-])('a program catches the lasting refusal %i %s as store_failed, and the API answers 424', async (status, code) => {
+])('a program catches the permanent refusal %i %s as store_failed, and the API answers 424', async (status, code) => {
   const { url } = await store([status, code], [status, code]);
   const bucket = openBucket(bucketOptions(url, KEYS));
   await expect(bucket.move('a', 'b')).rejects.toMatchObject({ name: 'FileError', code: 'store_failed', status: 502 });
@@ -158,7 +158,7 @@ test('a silent store times out, also after a garbage collection', async () => {
 /** The store answers only when this many requests wait. */
 const DELETES_AT_ONCE = 20;
 
-test('removes many objects side by side, but only so many at once', async () => {
+test('removes many objects in parallel, with a limit on concurrent requests', async () => {
   const { url, server } = await store();
   const waiting = [];
   const removed = [];

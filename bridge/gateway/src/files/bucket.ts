@@ -1,6 +1,6 @@
 /**
- * Files in any S3-compatible bucket. aws4fetch signs; this file knows the four requests. The signed URLs go to runners,
- * so the endpoint must be an address that they reach.
+ * Stores files in an S3-compatible bucket, with requests that aws4fetch signs. The signed URLs go to runners, so they
+ * must be able to reach the endpoint.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { isTransientStoreAnswer } from '@reelhost/media';
@@ -17,15 +17,20 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 /** A copy of 5 GiB takes minutes, and Amazon may cancel one whose caller leaves. */
 const COPY_TIMEOUT_FACTOR = 20;
 const RETRY_PAUSES_MS = [500, 2_000, 5_000];
-/** Work with an `executionId` ends by removing one object for each of its ops. */
+/** Deletes run in parallel, because work with an `executionId` ends by removing one object for each of its ops. */
 const DELETES_AT_ONCE = 20;
-/** Each may stand for 1,000 deleted objects. The limit ends a listing that would never end. */
+/**
+ * The maximum number of empty pages in a row, which stops an endless listing. Each may stand for 1,000 deleted objects.
+ */
 const MAX_EMPTY_PAGES = 1_000;
 const MAX_MESSAGE_CHARS = 300;
 const FIX_OF_EXPIRY = 'renew the credentials; with --bucket-credentials-file that needs no restart';
-/** A store passes on the errors of a service behind it with status 400, such as `KMS.ThrottlingException`. These end by themselves. */
+/**
+ * Matches the transient errors of a service behind the store, such as `KMS.ThrottlingException`, which arrive with
+ * status 400.
+ */
 const PASSING_SERVICE_CODE = /\.\w*(Throttling|LimitExceeded|Internal|Timeout|Unavailable)/;
-/** Faults of the configuration, by the store's code. */
+/** Hints for configuration errors, by the store's error code. */
 const FIX_BY_CODE = new Map([
   ['AuthorizationHeaderMalformed', "set AWS_REGION to the bucket's region"],
   ['PermanentRedirect', "use the endpoint of the bucket's region"],
@@ -37,14 +42,16 @@ const FIX_BY_CODE = new Map([
   ['ExpiredToken', FIX_OF_EXPIRY],
   ['TokenRefreshRequired', FIX_OF_EXPIRY],
 ]);
-/** Garage and R2 have codes of their own for a wrong key. */
+/** The hint for any other 401 or 403, because Garage and R2 have their own codes for a wrong key. */
 const FIX_OF_DENIAL =
   'check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and that the key may list, read and write the bucket';
 
 /** The store refuses the bucket's name, region or credentials. */
 export class BucketMisconfigured extends FileError {}
 
-/** The store, or a proxy before it, answers that the store is away. An engine client repeats a call with `isAway`. */
+/**
+ * The store, or a proxy in front of it, reports that it is unavailable. An engine client retries errors with `isAway`.
+ */
 class BucketAway extends FileError {
   readonly isAway = true;
 }
@@ -70,7 +77,7 @@ function refusal(method: string, { status, text, code }: Reply): FileError {
   return isStoreAway(status) ? new BucketAway('store_failed', said) : new FileError('store_failed', said);
 }
 
-/** Makes no request before the first call. */
+/** Returns a file store for the bucket. Opening it sends no request. */
 export function openBucket(options: BucketOptions): FileStore {
   const { region = defaultRegion(options.endpoint), timeoutMs = DEFAULT_TIMEOUT_MS } = options;
   const root = `${options.endpoint.replace(/\/$/, '')}/${encodeURIComponent(options.bucket)}`;
@@ -86,7 +93,7 @@ export function openBucket(options: BucketOptions): FileStore {
     try {
       credentials = options.renew?.() ?? credentials;
     } catch {
-      // Their file is being rewritten. If the last ones have expired, the store says so.
+      // The credentials file may be half written, so keep the last credentials. The store reports if they have expired.
     }
     return new AwsV4Signer({ ...credentials, ...request, region, service: 's3' }).sign();
   };
@@ -126,7 +133,10 @@ export function openBucket(options: BucketOptions): FileStore {
       await Promise.all(keys.slice(at, at + DELETES_AT_ONCE).map(async (key) => call('DELETE', urlOf(key))));
   };
 
-  /** A store may send an empty page before the end, but a client takes an empty page for the end. */
+  /**
+   * Lists one page of files. It skips the empty pages that a store may send before the end, because clients take an
+   * empty page for the end.
+   */
   const list = async (prefix: string, after = ''): Promise<StoredFile[]> => {
     const query = new URLSearchParams({ 'list-type': '2', prefix });
     if (after !== '') query.set('start-after', after);

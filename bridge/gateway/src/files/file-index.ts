@@ -1,7 +1,7 @@
 /**
- * Knows which files are there: one small SQLite file beside the blobs. A row appears when its blob is whole and on the
- * disk, so no reader meets half a file. Names of blobs are random, so no key can choose a path. Several gateways on one
- * computer may share the folder.
+ * Indexes the stored files in a small SQLite database beside their blobs. A row is added only when its blob is complete
+ * and flushed, so no reader sees a partial file. Blob names are random, so a key cannot choose a path. Several gateways
+ * on one computer may share the folder.
  */
 import { randomBytes } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
@@ -19,18 +19,18 @@ export interface FileRow extends StoredFile {
 
 /** All files of one folder. */
 export interface FileIndex {
-  /** Signs URLs. It stays the same as long as the folder exists. */
+  /** The key that signs URLs. It stays the same as long as the folder exists. */
   readonly secret: Buffer;
   find(key: string): FileRow | undefined;
-  /** Adds or replaces a file. Returns the blob that nobody needs any more. */
+  /** Adds or replaces a file. Returns the name of the replaced blob, which the caller must delete. */
   put(row: FileRow, expiresAtMs: number, evictable?: Evictable): string | undefined;
   /** Returns the replaced blob, or null if there is no file `from`. */
   move(from: string, to: string, expiresAtMs: number): string | undefined | null;
-  /** Returns the blobs. */
+  /** Removes the rows of these keys, and returns the names of their blobs, which the caller must delete. */
   remove(keys: readonly string[]): string[];
   removeExpired(nowMs: number): string[];
   list(prefix: string, after: string): StoredFile[];
-  /** In the order of their expiry. It reads the whole index. */
+  /** Lists the evictable files of this kind in the order of their expiry. The query scans the whole index. */
   evictable(kind: Evictable): FileRow[];
   hasBlob(blob: string): boolean;
   /** All bytes, by organisation. */

@@ -1,9 +1,9 @@
 /**
- * What the gateway needs of a place for files: URLs for one object and one method, a listing, a move, a removal. The
- * gateway's own folder and every S3-compatible bucket offer the same. Bytes never pass through this interface.
+ * Defines what the gateway needs from a file store: presigned URLs, and listing, moving and removing files. The
+ * built-in store and S3-compatible buckets both implement it. File contents never pass through this interface.
  */
 
-/** An object that is completely there. `sha256` is null where only its reader can compute it. */
+/** A completely stored object. `sha256` is null if the store does not know it, as with a bucket. */
 export interface StoredFile {
   readonly key: string;
   readonly bytes: number;
@@ -12,18 +12,19 @@ export interface StoredFile {
 
 /**
  * Marks a file that its client can produce again. A move removes the mark, and a bucket ignores it.
- * - `cache`: a copy for later. It takes only free room, and other uploads may evict it.
- * - `transit`: its reader waits for it. Its upload is told to wait for room. It may be evicted once it is left unread.
+ * - `cache`: a copy for later. It uses only free space, and other uploads may evict it.
+ * - `transit`: a file that its reader waits for. If the store is full, its upload is told to retry. It may be evicted
+ *   once it is left unread.
  */
 export type Evictable = 'cache' | 'transit';
 
-/** A URL for one request. */
+/** A request for a presigned URL. */
 export interface UrlOrder {
   readonly method: 'GET' | 'PUT';
   readonly key: string;
-  /** The most bytes that a PUT may bring. A bucket cannot sign this limit, so its reader must check the size. */
+  /** The maximum size of a PUT in bytes. A bucket cannot sign this limit, so the file's reader must check the size. */
   readonly maxBytes?: number;
-  /** Whose share of the store a PUT uses. Default: that of those who name no organisation. */
+  /** The organisation whose quota a PUT uses. The default is {@link ONLY_ORG}. */
   readonly orgId?: string;
   readonly evictable?: Evictable | undefined;
 }
@@ -45,14 +46,14 @@ export interface FileStore {
   move(from: string, to: string): Promise<void>;
   /** Removes objects. Missing ones are no error. */
   remove(keys: readonly string[]): Promise<void>;
-  /** A bucket has its own limits, and does not tell them. */
+  /** Returns how full the store is. A bucket lacks this method, because it does not report its limits. */
   usage?(): Promise<Usage>;
 }
 
 /** How long a URL works (Presigned URLs and object storage). */
 export const URL_LIFE_SEC = { GET: 15 * 60, PUT: 30 * 60 } as const;
 
-/** The organisation of those who have only one. */
+/** The organisation that applies if a client names none. */
 export const ONLY_ORG = 'default';
 
 /** The folder that holds all files of a sender. */
@@ -65,7 +66,7 @@ export function isStagingKey(key: string): boolean {
   return /^(?:senders\/[a-z2-9]{16}\/)?runner-staging\//.test(key);
 }
 
-/** Files of one page of a listing. */
+/** The maximum number of files on one page of a listing. */
 export const PAGE_FILES = 1_000;
 
 /** A refusal with its HTTP status and a code from a closed set. */

@@ -1,11 +1,11 @@
 /**
- * The engine's routes for files, below `/internal/v1/files`. The caller has checked the internal token and read the
- * body. `openapi.json` describes them.
+ * Serves the routes below `/internal/v1/files`, which `openapi.json` describes. The caller has checked the token and
+ * read the body.
  */
 import { BucketRefused } from './bucket-refused.js';
 import { checkKey, FileError, type FileStore } from './file-store.js';
 
-/** A request with its checked token. `path` begins with `/files`. */
+/** An authenticated request. `path` begins with `/files`. */
 export interface FilesCall {
   readonly method: string;
   readonly path: string;

@@ -1,4 +1,4 @@
-/** Files that travel between an engine and its runners: the gateway's own store, or a bucket. */
+/** Exports the stores for the files that an engine exchanges with its runners: the built-in store and buckets. */
 export { type BucketOptions, bucketOptions, openBucket } from './bucket.js';
 export { FileError, type FileStore, type StoredFile, type UrlOrder, type Usage } from './file-store.js';
 export { answerFilesCall, type FilesAnswer, type FilesCall } from './files-api.js';

@@ -108,7 +108,7 @@ it('a runner may keep a file, and learns from its own URL whether it is still th
   expect(await codeOf(await get('a', headers))).toEqual([404, 'no_such_file']);
 });
 
-it('an empty file is a file', async () => {
+it('an empty file can be uploaded and downloaded', async () => {
   expect((await put('empty', '')).status).toBe(200);
   const answer = await get('empty');
   expect([answer.status, await answer.text()]).toEqual([200, '']);
@@ -153,14 +153,14 @@ it('a URL allows one method on one key, until its end [RB-URL-09]', async () => 
   expect(await codeOf(await fetch(upload, { method: 'PUT', body: 'x' }))).toEqual([403, 'url_expired']);
 });
 
-it('the URLs of a bucket live as long [RB-URL-09]', async () => {
+it('the URLs of a bucket are valid as long as those of the built-in store [RB-URL-09]', async () => {
   const bucket = openBucket({ endpoint: 'https://s3.invalid', bucket: 'b', accessKeyId: 'id', secretAccessKey: 'key' });
   const life = async (method: 'GET' | 'PUT') =>
     new URL(await bucket.presign({ method, key: 'a' })).searchParams.get('X-Amz-Expires');
   expect([await life('GET'), await life('PUT')]).toEqual(['900', '1800']);
 });
 
-it('no text that a stranger sends ends the process or reaches another file', async () => {
+it('no text that an unauthenticated client sends ends the process or reaches another file', async () => {
   await put('a', 'secret');
   const targets = [
     '/files/',
@@ -214,7 +214,7 @@ it('a stalled upload is closed', async () => {
   await until(() => blobs().length === 0, { what: 'the half upload to go' });
 });
 
-it('a runner that sends its upload in drops holds the space for as long as a session may live, and no longer', async () => {
+it('a trickling upload of a runner is cut off when the lifetime of its file has passed', async () => {
   files.close();
   start({ lifeSec: 0.2 });
   const url = new URL(await files.presign({ method: 'PUT', key: 'runner-staging/job/1' }));
@@ -226,7 +226,7 @@ it('a runner that sends its upload in drops holds the space for as long as a ses
   await until(() => blobs().length === 0, { what: 'the half upload to go' });
 });
 
-it('a runner that holds a file open many times keeps no other one from it', async () => {
+it('many open downloads of one URL do not block another URL for the same file', async () => {
   await put('film', new Uint8Array(16 * 1024 ** 2));
   const url = new URL(await files.presign({ method: 'GET', key: 'film' }));
   const idle = Array.from({ length: 64 }, () => connect(Number(url.port), '127.0.0.1').pause());
@@ -251,7 +251,7 @@ it('a reader that pauses gets the same bytes', async () => {
   expect(Buffer.from(await paused.arrayBuffer()).equals(film)).toBe(true);
 });
 
-it('too much is refused before it is stored', async () => {
+it('an upload that exceeds a limit is refused before it is stored', async () => {
   files.close();
   start({ maxTotalBytes: 1_000, orgShare: 1 });
   expect(await codeOf(await put('a', 'x'.repeat(11), 10))).toEqual([413, 'file_too_large']);
@@ -267,7 +267,7 @@ it('too much is refused before it is stored', async () => {
   expect(blobs()).toHaveLength(1);
 });
 
-it('one organisation leaves room for the others, and hears how much it may have', async () => {
+it('one organisation must leave space for the others, and is told its quota', async () => {
   files.close();
   start({ maxTotalBytes: 1_000 });
   const put = async (orgId: string, key: string, bytes: number): Promise<unknown> => {

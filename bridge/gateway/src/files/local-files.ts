@@ -1,8 +1,8 @@
 /**
- * The gateway's own files, for small fleets: a folder, an index and signed URLs. It passes films on between an engine
- * and its runners. It is no archive, because each file is removed when its life time is over.
+ * Implements the built-in file store for small fleets, with a folder, an index and signed URLs. It passes files between
+ * an engine and its runners. It is not an archive, because each file expires.
  *
- * A request under `/files/` needs no other credential than its URL. See transfers.ts for what happens to the bytes.
+ * A request under `/files/` needs no credential besides its URL. See transfers.ts for uploads and downloads.
  */
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,9 +14,9 @@ import { checkKey, FileError, type FileStore, ONLY_ORG, URL_LIFE_SEC, type Usage
 import { FILES_PREFIX, signedPath } from './signed-url.js';
 import { type TransferOptions, Transfers } from './transfers.js';
 
-/** Where the files are and how many there may be. */
+/** The location and the limits of the built-in store. */
 export interface LocalFilesOptions extends Partial<TransferOptions> {
-  /** The files get a folder of their own in this one. */
+  /** The directory in which the store creates its `files` folder. */
   readonly stateDir: string;
   /** The gateway as its runners reach it, for example `https://gateway.example.com`. It is read for each new URL. */
   readonly publicUrl: () => string;
@@ -24,16 +24,16 @@ export interface LocalFilesOptions extends Partial<TransferOptions> {
 
 /** The built-in store with its HTTP side. */
 export interface LocalFiles extends FileStore {
-  /** Answers a GET or PUT of a signed URL. Returns false, and does nothing, if the path is none of its own. */
+  /** Serves a GET or PUT of a signed URL. Returns false, and does nothing, if the path is not below `/files/`. */
   readonly handle: Transfers['handle'];
   usage(): Promise<Usage>;
-  /** Removes what is over its time. It also runs by itself every ten minutes. */
+  /** Removes expired files and orphaned blobs. This also runs automatically every ten minutes. */
   sweep(): void;
   /** Breaks off the running transfers, and removes the unfinished uploads. */
   close(): void;
 }
 
-/** A PUT without a limit of its own may bring this much: the cap of a compiled film. */
+/** The default size limit of a PUT, which equals the output limit of a `video.compile` job. */
 const DEFAULT_MAX_BYTES = 4 * 1024 ** 3;
 const SWEEP_MS = 10 * 60_000;
 /** A blob without a row is an upload in progress, unless nothing was written for this long. */

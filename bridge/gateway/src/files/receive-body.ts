@@ -1,7 +1,7 @@
 /**
- * Writes the body of an upload into a file. The file is flushed on the way, so that little is left to flush after the last
- * byte, when a runner waits only two minutes for the answer. Those flushes run beside the writes, which wait only for a
- * disk that is slower than the line.
+ * Writes the body of an upload to a file. The file is flushed periodically, so that the final flush is short: after its
+ * last byte, a runner waits only two minutes for the response. The flushes run alongside the writes, which wait only if
+ * the disk is slower than the network.
  */
 import { createHash } from 'node:crypto';
 import type { FileHandle } from 'node:fs/promises';
@@ -11,8 +11,9 @@ import { FileError } from './file-store.js';
 const FLUSH_EVERY_BYTES = 32 * 1024 ** 2;
 
 /**
- * Writes `bytes` bytes, flushes them and returns their SHA-256. The client's `stalledAfterMs` run only while it is the one
- * that is waited for, so this leaves the socket without a timeout. After an error of the disk the request can still be answered.
+ * Writes `bytes` bytes, flushes them and returns their SHA-256. The timeout `stalledAfterMs` applies only while waiting
+ * for the client, and the socket has no timeout when this returns. After a disk error the request can still be
+ * answered.
  * @throws if the disk fails, or the connection breaks before the last byte
  */
 export async function receiveBody(

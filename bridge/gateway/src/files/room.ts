@@ -21,13 +21,19 @@ export interface RoomOptions {
   readonly spareDiskBytes: number;
 }
 
-/** Bytes that count for an organisation besides its stored files. Negative for a file that will go. */
+/**
+ * Bytes that count towards an organisation's quota besides its stored files. Negative for a file that is being
+ * replaced.
+ */
 export interface Claim {
   readonly org: string;
   readonly bytes: number;
 }
 
-/** All calls are synchronous, so that of two uploads that arrive together, and fit only alone, one is admitted. */
+/**
+ * Enforces the store's quotas. All methods are synchronous, so of two simultaneous uploads that do not fit together,
+ * the first is admitted.
+ */
 export class Room {
   constructor(
     private readonly blobs: string,
@@ -35,7 +41,10 @@ export class Room {
     private readonly options: RoomOptions,
   ) {}
 
-  /** An organisation may fill a share of what the others leave. So whoever comes later finds room. */
+  /**
+   * Returns the usage and limits. An organisation may fill only a share of what the others leave, so that space remains
+   * for the next one.
+   */
   usage(claims: Iterable<Claim>): Usage {
     const { maxTotalBytes, spareDiskBytes } = this.options;
     const used = this.index.bytesByOrg();
@@ -51,7 +60,10 @@ export class Room {
     return { bytes, maxBytes, organisations };
   }
 
-  /** `running` includes `upload`. Evicts only if that makes it fit. @throws FileError store_full, org_store_full */
+  /**
+   * Admits an upload, and evicts files only if that makes it fit. `running` must include `upload`.
+   * @throws FileError store_full, org_store_full
+   */
   admit({ key, evictable }: Grant, upload: Claim, running: Iterable<Claim>, isRead: (key: string) => boolean): void {
     const replaced = this.index.find(key);
     const usage = this.usage([...running, ...(replaced ? [{ org: replaced.org, bytes: -replaced.bytes }] : [])]);
@@ -72,7 +84,10 @@ export class Room {
     throw this.#refusal(evictable === 'transit', upload, usage);
   }
 
-  /** The organisation's own files first, and the oldest first. */
+  /**
+   * Lists the files that may be evicted: the organisation's own first, then unread `transit` files before cached ones,
+   * each in the order of expiry.
+   */
   #evictable(org: string): FileRow[] {
     const usedAt = ({ blob }: FileRow): number =>
       statSync(join(this.blobs, blob), { throwIfNoEntry: false })?.mtimeMs ?? 0;

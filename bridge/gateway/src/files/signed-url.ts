@@ -1,6 +1,6 @@
 /**
- * Presigned URLs of the gateway's own files. A URL grants one method on one key until a moment, and a PUT at most so
- * many bytes. Only the holder of the secret can make or change one.
+ * Creates and verifies the presigned URLs of the built-in store. A URL grants one method on one key until it expires,
+ * and limits the size of a PUT. Only the holder of the secret can create or change one.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { checkKey, type Evictable, FileError, keyPath, ONLY_ORG } from './file-store.js';
@@ -11,7 +11,7 @@ export interface Grant {
   readonly key: string;
   readonly expires: number;
   readonly maxBytes: number;
-  /** Whose share of the store a PUT uses. */
+  /** The organisation whose quota a PUT uses. */
   readonly orgId: string;
   readonly evictable?: Evictable | undefined;
 }
@@ -27,7 +27,7 @@ export function signedPath(secret: Buffer, grant: Grant): string {
   return `${FILES_PREFIX}${keyPath(grant.key)}?${query}`;
 }
 
-/** Reads a request target that anybody may have sent. @throws FileError url_refused, url_expired */
+/** Verifies an untrusted request target, and returns what it grants. @throws FileError url_refused, url_expired */
 export function grantOf(secret: Buffer, method: string, target: string, nowMs: number): Grant {
   const at = target.indexOf('?');
   const query =
@@ -72,7 +72,9 @@ function decoded(text: string): string | undefined {
   }
 }
 
-/** A key has no line break, so an organisation cannot be taken for a part of it. */
+/**
+ * Signs a grant. The signed text is unambiguous, because a key cannot contain the line break before the organisation.
+ */
 function signature(secret: Buffer, { method, key, expires, maxBytes, orgId, evictable }: Grant): string {
   const org = orgId === ONLY_ORG ? '' : `\n${orgId}`;
   return createHmac('sha256', secret)

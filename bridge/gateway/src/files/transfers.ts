@@ -1,5 +1,5 @@
 /**
- * GET and PUT of one file under a signed URL. Anybody may send such a request.
+ * Serves the GET and PUT requests of signed URLs. Anybody may send such a request.
  *
  * Order of a PUT: signature → length against the URL's limit, the quota and the disk → bytes into a blob, hashed on the
  * way → flush blob and folder → row in the index → answer. If the connection breaks, the blob is removed, so half an
@@ -28,26 +28,26 @@ export interface TransferOptions {
   readonly now: () => number;
   /** A file is removed this long after its upload. Default 7 days. */
   readonly lifeSec: number;
-  /** All files together. Default 100 GiB. More is `store_full`. */
+  /** The maximum size of all files together. Default 100 GiB. An upload beyond it fails with `store_full`. */
   readonly maxTotalBytes: number;
   /**
-   * The part of the store that one organisation may fill while it is alone, from 0 to 1. Default 0.8. More is
-   * `org_store_full`.
+   * The part of the store that one organisation may fill while it is alone, from 0 to 1. Default 0.8. An upload beyond
+   * it fails with `org_store_full`.
    */
   readonly orgShare: number;
   /** This much of the disk stays free. Default 1 GiB. */
   readonly spareDiskBytes: number;
   /** A connection that moves no byte for this long is closed. An upload's wait for the disk does not count. Default 60 s. */
   readonly stalledAfterMs: number;
-  /** Hears the error behind each `store_failed`, of which the client learns only the code. */
+  /** Receives the error behind each `store_failed`, of which the client learns only the code. */
   readonly onDiskFailure: (error: unknown) => void;
 }
 
-/** An engine takes what its runner has sent at once, and no session lives longer than this. */
+/** The lifetime of a runner's staged result. An engine collects it at once, and no session lasts longer than this. */
 const STAGED_LIFE_SEC = 4 * 3600;
-/** Long enough for a night's queue. */
+/** The lifetime of an evictable file, which is long enough for an overnight queue. */
 const EVICTABLE_LIFE_SEC = 24 * 3600;
-/** Simultaneous GETs of one URL. Each runner has its own, so none can keep the others from a file that all need. */
+/** The maximum number of simultaneous GETs of one URL. Each runner has its own URL, so none can block the others. */
 const MAX_READERS = 64;
 /** How long a refused upload may go on, so that its client can read the answer. */
 const LINGER_MS = 2_000;
@@ -82,7 +82,7 @@ export class Transfers {
   readonly handle = (request: IncomingMessage, response: ServerResponse): boolean => {
     this.#open.add(request);
     response.once('close', () => this.#open.delete(request));
-    // Node closes the socket when nobody listens for its timeout.
+    // Node closes the socket at the timeout, because the `timeout` event has no listener.
     request.socket.setTimeout(this.options.stalledAfterMs);
     request.on('error', () => undefined);
     response.on('error', () => undefined);
@@ -120,7 +120,7 @@ export class Transfers {
       lifeSec,
       isStaged ? STAGED_LIFE_SEC : grant.evictable !== undefined ? EVICTABLE_LIFE_SEC : lifeSec,
     );
-    // A runner that sends a byte a minute would hold the space of its whole file for ever.
+    // Limit the upload's duration, or a runner that sends a byte a minute would reserve its file's space for ever.
     const late = isStaged ? setTimeout(() => request.socket.destroy(), life * 1_000) : undefined;
     const upload: Upload = { org: grant.orgId, bytes, request };
     this.#uploads.get(key)?.request.socket.destroy();
@@ -130,7 +130,7 @@ export class Transfers {
     this.#unlisted.add(path);
     try {
       this.#room.admit(grant, upload, this.#uploads.values(), (other) => [...this.#reads.values()].includes(other));
-      // The client waits for the disk, except while `receiveBody` waits for the client.
+      // Disable the timeout while waiting for the disk. `receiveBody` enables it while waiting for the client.
       request.socket.setTimeout(0);
       const file = await open(path, 'wx', 0o600);
       const sha256 = await receiveBody(request, file, bytes, stalledAfterMs).finally(() => file.close());
@@ -149,7 +149,7 @@ export class Transfers {
     }
   }
 
-  /** Never throws, so that it hides neither the upload's success nor its error. The sweep removes what stays. */
+  /** Removes a blob. It never throws, so that it cannot hide the upload's outcome. The sweep removes any leftover. */
   async #remove(path: string): Promise<void> {
     this.#unlisted.add(path);
     await rm(path, { force: true }).catch(() => undefined);
@@ -165,7 +165,7 @@ export class Transfers {
   async #send({ key }: Grant, request: IncomingMessage, response: ServerResponse): Promise<void> {
     const row = this.index.find(key);
     if (row === undefined) throw new FileError('no_such_file', 'there is no such file');
-    // `no-cache` lets a runner keep the file, if it asks again before each use.
+    // `no-cache` lets a runner keep the file, if it revalidates the file before each use.
     const validity = { etag: `"${row.sha256}"`, 'cache-control': 'private, no-cache' };
     if (namesEtag(request.headers['if-none-match'], validity.etag)) {
       await this.#markUsed(row.blob);
@@ -201,7 +201,7 @@ export class Transfers {
       const left = (this.#readers.get(url) ?? 1) - 1;
       if (left === 0) this.#readers.delete(url);
       else this.#readers.set(url, left);
-      // A reader whose connection broke comes back for the rest, so the file counts as just used.
+      // Mark the file as used even after a broken download, because the reader comes back for the rest.
       await this.#markUsed(row.blob);
       this.#reads.delete(request);
     }
@@ -236,14 +236,14 @@ function rangeOf(header: string | undefined, bytes: number): { from: number; to:
   return { from, to };
 }
 
-/** Names only the error's code, because its message has the gateway's paths. */
+/** Converts a disk error for the client. It names only the code, because the message contains the gateway's paths. */
 function diskFailure(error: unknown): FileError {
   const code = fullDiskCode(error) ?? (error as NodeJS.ErrnoException | undefined)?.code;
   const advice = code === undefined ? '' : ` (${code}); check the gateway's disk`;
   return new FileError('store_failed', `the file could not be stored or read${advice}`);
 }
 
-/** Answers with the error. A refused upload is read on for a moment, so that its client sees the answer. */
+/** Responds with the error. A refused upload is drained for a moment, so that its client can read the response. */
 function refuse(request: IncomingMessage, response: ServerResponse, error: unknown, options: TransferOptions): void {
   if (response.headersSent || request.socket.destroyed) {
     request.socket.destroy();
@@ -258,7 +258,7 @@ function refuse(request: IncomingMessage, response: ServerResponse, error: unkno
     connection: 'close',
     ...(known.retryAfterSec !== undefined && { 'retry-after': String(known.retryAfterSec) }),
   });
-  // Node closes the socket at `end`. With unread data that is a reset, which can overtake the answer.
+  // Delay `end`, at which Node closes the socket. With unread data that sends a reset, which can overtake the response.
   response.write(text);
   if (request.readableEnded) response.end();
   else request.once('end', () => response.end()).resume();

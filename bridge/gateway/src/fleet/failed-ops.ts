@@ -1,4 +1,4 @@
-/** The ops that failed at this replica lately: `failedOps` of `GET /runners`. The history is in the database. */
+/** Keeps this replica's latest failed ops, for `failedOps` of `GET /runners`. The full history is in the database. */
 import { short } from '../core/fleet.js';
 import { failureOfOp, type OpAnswer } from './failure-text.js';
 

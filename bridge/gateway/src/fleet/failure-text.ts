@@ -1,4 +1,7 @@
-/** Makes what runners and programs say about a failure fit to store and show: bounded, without URLs or secrets. */
+/**
+ * Prepares the failure texts of runners and programs for storage and display: truncates them, and removes URLs and
+ * secrets.
+ */
 import { lastErrorLine } from '@reelhost/daemon/last-error-line';
 import { safeLine } from '@reelhost/daemon/log-output';
 import type { RunnerMessage } from '@reelhost/reelbolt-protocol';
@@ -12,7 +15,7 @@ const MAX_MESSAGE_LENGTH = 1_000;
 const MAX_LOG_LENGTH = 4_096;
 /** Redaction reads more than is kept, so that no cut separates a secret from what identifies it. */
 const MAX_READ_LENGTH = 65_536;
-/** The path of a URL can be its secret too. */
+/** Matches whole URLs, because even a URL's path can be secret. */
 const URLS = /[a-z][a-z0-9+.-]{0,20}:\\?\/\\?\/[^\s"'<>]*/gi;
 const COLOURS = /(?![\n\r\t])\p{Cc}\[[\d;]{0,32}m/gu;
 const UNPRINTABLE = /(?![\n\t])[\p{Cc}\p{Cs}]/gu;
@@ -53,7 +56,10 @@ function headOf(text: string, length: number): string {
   return printable(redacted(text.slice(0, MAX_READ_LENGTH)).slice(0, length));
 }
 
-/** PostgreSQL rejects NUL, and the half of a surrogate pair that a cut may leave. */
+/**
+ * Replaces control characters except newlines and tabs, and the lone surrogates that truncation may leave. PostgreSQL
+ * rejects NUL and lone surrogates.
+ */
 function printable(text: string): string {
   return text.replace(UNPRINTABLE, '\ufffd');
 }

@@ -1,4 +1,4 @@
-/** Puts together what the database and the gateways know about the fleet. */
+/** Builds the fleet's snapshot from the database's rows and the gateways' lists of connected runners. */
 import { type Capabilities, compareVersions, isJsonObject } from '@reelhost/reelbolt-protocol';
 import { type Fault, faultOf } from '@reelhost/reelbolt-protocol/faults';
 import { causesOf } from '../core/causes.js';
@@ -14,9 +14,9 @@ import type { TaskQuarantines } from './health.js';
 import { queuesOf } from './queue-rows.js';
 import { type JobNow, quarantineView, type RunnerView, time } from './views.js';
 
-/** A gateway that is silent for this long has lost its runners. */
+/** If a gateway has not reported for this long, its runners count as disconnected. */
 export const GATEWAY_SILENT_MS = 30_000;
-/** Texts of strangers are cut to what a row can show. */
+/** Untrusted texts are truncated to what a row can show. */
 const NAME_LENGTH = 80;
 const TEXT_LENGTH = 300;
 const MOST_LABELS = 16;
@@ -33,10 +33,10 @@ export interface Sources {
   readonly now: number;
 }
 
-/** A machine with what the queue must know of it. */
+/** A runner's row in the snapshot, and the facts that explain why jobs wait. */
 interface Known {
   readonly machine: Machine;
-  /** Undefined while it is not connected. */
+  /** Undefined while the runner is disconnected. */
   readonly candidate: Candidate | undefined;
 }
 
@@ -165,7 +165,7 @@ function taskObstaclesOf(quarantines: ReadonlyMap<string, Quarantine>, now: numb
 
 function workOf(row: HeldRow, machine: string, isHere: boolean, live: JobNow | undefined): Work {
   const { id: jobId, jobType, orgId, executionId } = row;
-  // The row has the progress of the latest heartbeat.
+  // Without live data from the runner's gateway, use the progress that the latest heartbeat stored.
   const progress = live === undefined ? objectOf(row.progress) : (live.progress ?? {});
   const { stage, percent, detail } = progress as { stage?: unknown; percent?: unknown; detail?: unknown };
   return {

@@ -1,7 +1,7 @@
 /**
- * The snapshot of the fleet. All who look share one, and it is made at most once a second. Nothing happens while nobody
- * looks. Each gateway knows best what its own runners do, so the others are asked. One that does not answer in time is
- * left out; the database has nearly the same about its runners.
+ * Caches the fleet's snapshot. All viewers share one, which is built on demand and kept for at least a second, unless
+ * something is changed here. The other replicas are asked for their runners' live state. A replica that does not answer
+ * in time is skipped, because the database has nearly the same data.
  */
 
 import type { Context } from '../context.js';
@@ -15,7 +15,10 @@ import type { Health } from './health.js';
 import { type RunnerView, runnersView } from './views.js';
 
 const KEPT_MS = 1_000;
-/** A large fleet takes long to read, and anybody may ask for the metrics. So reading never takes more of the time. */
+/**
+ * The maximum share of the time spent on building snapshots. A large fleet is slow to read, and anybody may request the
+ * metrics.
+ */
 const MOST_OF_TIME = 0.1;
 const ANSWER_WITHIN_MS = 800;
 
@@ -31,7 +34,7 @@ export class FleetWatch {
 
   constructor(private readonly parts: FleetWatchParts) {}
 
-  /** The fleet, at most a second ago. @throws {DatabaseAway} */
+  /** Returns the cached snapshot, or builds a new one. @throws {DatabaseAway} */
   now(): Promise<Snapshot> {
     if (this.#latest === undefined) {
       const { clock } = this.parts;
@@ -54,7 +57,7 @@ export class FleetWatch {
     return (await this.now()).candidates ?? [];
   }
 
-  /** Somebody has changed something and wants to see it. */
+  /** Discards the cached snapshot, so that the next request sees a change at once. */
   changed(): void {
     this.#latest = undefined;
   }

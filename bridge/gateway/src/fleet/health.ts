@@ -9,7 +9,7 @@ import type { Runners } from '../runners/runners.js';
 import { type NewFailure, STRIKE, type StrikeRow } from '../store/failures.js';
 import type { Hold, Moved } from '../store/rows.js';
 
-/** By runner key, and then by the task's op. */
+/** The quarantines of tasks, by runner key and then by the task's op. */
 export type TaskQuarantines = ReadonlyMap<string, ReadonlyMap<string, Quarantine>>;
 
 export class Health {
@@ -22,7 +22,7 @@ export class Health {
 
   constructor(private readonly parts: Context & { readonly runners: Runners }) {}
 
-  /** By runner key. */
+  /** The quarantines of whole hosts, by runner key. */
   get quarantines(): ReadonlyMap<string, Quarantine> {
     return this.#quarantines;
   }
@@ -31,7 +31,10 @@ export class Health {
     return this.#ofTasks;
   }
 
-  /** A resulting quarantine holds when this resolves, so call it before the job's slot is free. */
+  /**
+   * Records a failure. Any resulting quarantine is in force when this resolves, so call it before freeing the job's
+   * slot.
+   */
   async failed(hold: Hold, failure: NewFailure): Promise<void> {
     const { store, clock } = this.parts;
     if (await store.failures.add(hold, failure, clock.now())) await this.#reload();
@@ -77,7 +80,7 @@ export class Health {
     this.#reads += 1;
     const read = this.#reads;
     const strikes = await store.failures.strikes();
-    // Reads use several connections and can overtake each other.
+    // Discard a stale result, because reads use several connections and can overtake each other.
     if (read < this.#appliedRead) return;
     const quarantines = new Map<string, Quarantine>();
     const ofTasks = new Map<string, Map<string, Quarantine>>();

@@ -1,6 +1,6 @@
 /**
- * The metrics in Prometheus' text format. Names that begin with `reelbolt_runner_` are those of the document (Scaling
- * signal). A label has few values: of the job types that engines invent, the busiest have their own.
+ * Formats the metrics as Prometheus text. The names that begin with `reelbolt_runner_` come from the specification
+ * (Scaling signal). To keep the label values few, only the standard and the busiest job types get their own.
  */
 import { type Sample, series } from '@reelhost/daemon/prometheus';
 import { JOB_TYPES } from '@reelhost/reelbolt-protocol';
@@ -15,10 +15,13 @@ import type { Tally } from './tally.js';
 const MOST_TYPES = 20;
 const OTHER = 'other';
 
-/** Names come from engine clients. Those with the same label are counted together. */
+/**
+ * Converts a job type, which an engine client chooses, to a label value. Types with the same label are counted
+ * together.
+ */
 const labelOf = (jobType: string): string => jobType.slice(0, 64).replace(/[^\w.:/ -]/g, '_');
 
-/** The queue by target and job type. The document's types are always there. */
+/** Returns the queue's samples by target and job type. The specification's job types are always included. */
 function queueSamples({ queue }: Snapshot, now: number): { waiting: Sample[]; unserved: Sample[]; wait: Sample[] } {
   const busiest = [...queue].sort((a, b) => b.waiting + b.held - a.waiting - a.held).slice(0, MOST_TYPES);
   const named = new Set<string>([...JOB_TYPES, ...busiest.map(({ jobType }) => labelOf(jobType))]);
@@ -45,7 +48,7 @@ function queueSamples({ queue }: Snapshot, now: number): { waiting: Sample[]; un
   return { waiting: samples('waiting'), unserved: samples('unserved'), wait: samples('wait') };
 }
 
-/** How full the store is. Strangers may read this, so it names no organisation. */
+/** Returns the series about the store's usage. They name no organisation, because the metrics need no token. */
 function storeSeries({ bytes, maxBytes, organisations }: Usage): string[] {
   const fullest = Math.max(0, ...organisations.map((one) => one.bytes / Math.max(1, one.maxBytes)));
   return [
@@ -67,7 +70,7 @@ interface MetricsParts extends Pick<Context, 'clock'> {
   readonly tally: Tally;
 }
 
-/** All series. @throws {DatabaseAway} */
+/** Returns the response body of `/metrics`. @throws {DatabaseAway} */
 export async function metricsText(
   { fleet, runners, ops, tally, clock }: MetricsParts,
   files?: FileStore,

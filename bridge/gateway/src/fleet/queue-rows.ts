@@ -6,7 +6,7 @@ import { type Candidate, obstacleFor, whyWaiting } from '../core/waiting.js';
 import type { LaneRow } from '../store/fleet.js';
 import { time } from './views.js';
 
-/** Lanes that are compared with the machines. */
+/** The maximum number of lanes that are checked for a matching runner. Further lanes count as served. */
 const MOST_LANES = 500;
 
 export function queuesOf(

@@ -1,10 +1,12 @@
-/** What has happened at this gateway since its start, as numbers for Prometheus. */
+/** Counts this gateway's claims and ended jobs since its start, for Prometheus. */
 import type { JobState } from '../core/transitions.js';
 
 /** Why a job ended: `input`, `runner` and `platform` are failures, as the job itself has them. `owner`: a hand-back. */
 export type EndReason = 'none' | 'input' | 'runner' | 'platform' | 'owner';
 
-/** All ends that there are. Each has its number from the start, so that none is missing while nothing happens. */
+/**
+ * All combinations of outcome and reason. Each counter starts at 0, so that no series is missing on an idle gateway.
+ */
 const ENDS: readonly (readonly [JobState, EndReason])[] = [
   ['Succeeded', 'none'],
   ['Cancelled', 'none'],
@@ -19,7 +21,7 @@ export class Tally {
   claims = 0;
   readonly #ended = new Map(ENDS.map(([state, reason]) => [`${state} ${reason}`, 0]));
 
-  /** A job has left its runner or the queue. `claimed` is the class of its failure, if the runner named one. */
+  /** Counts a job's new state, if it is terminal. `claimed` is the class of its failure, if the runner named one. */
   moved(state: JobState, claimed: EndReason = 'platform'): void {
     const reason = state === 'Failed' ? claimed : state === 'Expired' ? 'platform' : 'none';
     const end = `${state} ${reason}`;

@@ -1,6 +1,6 @@
 /**
- * The data that the gateway's APIs return: a job, the runners, the scaling signal. Figures for billing come
- * from the job record; a runner's own figures are marked as claims.
+ * Builds the API's views of a job, the runners and the scaling signal. Figures for billing come from the job record. A
+ * runner's own figures are unverified, and appear under `claims`.
  */
 import type { Capabilities } from '@reelhost/reelbolt-protocol';
 import { uncheckedRequirements } from '@reelhost/reelbolt-protocol/requirements';
@@ -12,7 +12,7 @@ import type { Connection } from '../runners/connection.js';
 import type { Held, Runners } from '../runners/runners.js';
 import type { Job } from '../store/rows.js';
 
-/** A time as the APIs write it. */
+/** Formats a time for the API, as RFC 3339. */
 export const time = (at: number | null): string | null => (at === null ? null : new Date(at).toISOString());
 const parsed = (text: string | null | undefined): unknown => (text == null ? null : JSON.parse(text));
 
@@ -102,7 +102,9 @@ export interface RunnerView {
 interface RunnerPresence extends Pick<Capabilities, 'container' | 'agentVersion'> {
   readonly name: string;
   readonly running: number;
-  /** Empty while the gateway gives it no job. That engine would otherwise choose it and wait in vain. */
+  /**
+   * Empty while the runner is paused, quarantined or outdated, or ReelBolt's engine would choose it and wait in vain.
+   */
   readonly jobTypes: readonly string[];
 }
 

@@ -1,4 +1,4 @@
-/** The fields of request bodies. Each message continues the name of its field. */
+/** Validates the fields of request bodies. Each error message is written to follow the field's name. */
 import { z } from 'zod';
 import { UNSTORABLE } from '../store/database.js';
 import { HttpError } from './http-answer.js';
@@ -14,13 +14,16 @@ export function texts(most: number): z.ZodType<string[]> {
   return z.custom<string[]>(isList, `must be an array of at most ${most} strings`).pipe(z.array(text));
 }
 
-/** May be absent or null. */
+/** Returns the schema of an integer from 0 to `most`, which may be absent or null. */
 export function whole(most: number = Number.MAX_SAFE_INTEGER): z.ZodType<number | null | undefined> {
   const message = `must be an integer from 0 to ${most}`;
   return z.int(message).min(0, message).max(most, message).nullish();
 }
 
-/** `name` stands for a `value` that is one field. @throws {HttpError} 400 for the first wrong field */
+/**
+ * Validates a value. If the value is a single field, pass its `name` for the message.
+ * @throws {HttpError} 400 for the first wrong field
+ */
 export function parse<T>(schema: z.ZodType<T>, value: unknown, name = ''): T {
   const { data, error } = schema.safeParse(value);
   if (error === undefined) return data;

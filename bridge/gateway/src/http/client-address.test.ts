@@ -19,6 +19,6 @@ test.each([
   expect(addressReader(proxies)(request(remote, forwarded))).toBe(expected);
 });
 
-test('a proxy without an address is a mistake', () => {
+test('refuses a trusted proxy that is not an IP address', () => {
   expect(() => addressReader(['proxy.lan'])).toThrow('proxy.lan');
 });

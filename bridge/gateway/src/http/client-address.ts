@@ -1,20 +1,21 @@
 /**
- * Who sends a request, for limits and for the log. Behind a proxy everybody has the address of the proxy, and one of them
- * could use up the tries of all. A proxy that the operator trusts tells the real address.
+ * Finds the client address of a request, for limits and the log. Behind a proxy, all clients would share its address
+ * and one of them could use up everyone's limit, so the address that a trusted proxy reports is used.
  */
 import type { IncomingMessage } from 'node:http';
 import { type AddressRange, holds, parseRange } from '@reelhost/daemon/address-range';
 
-/** Reads the address of a request's sender. */
+/** Returns the client address of a request. */
 export type AddressOf = (request: IncomingMessage) => string;
 
-/** IPv4 in the form that a socket for both families gives it. */
+/** Strips the prefix that a dual-stack socket adds to an IPv4 address. */
 const plain = (address: string): string => address.replace(/^::ffff:(?=[\d.]+$)/, '');
 
 /**
- * `proxies`: addresses and ranges that are trusted. Each proxy adds the address that it has seen at the end of
- * `X-Forwarded-For`. So this reads from the end, and believes an entry only if a trusted proxy has written it.
- * @throws {Error} that names the text which is no address
+ * Returns a reader of client addresses that trusts the addresses and ranges in `proxies`. Each proxy appends the
+ * address that it saw to `X-Forwarded-For`, so the reader starts at the end, and accepts an entry only if a trusted
+ * proxy wrote it.
+ * @throws {Error} if an entry of `proxies` is not an address or range
  */
 export function addressReader(proxies: readonly string[]): AddressOf {
   const trusted = proxies.map((text): AddressRange => {
@@ -38,7 +39,9 @@ export function addressReader(proxies: readonly string[]): AddressOf {
   };
 }
 
-/** One customer gets 2^64 addresses of IPv6. They count as one. */
+/**
+ * Returns the key under which limits count an address. An IPv6 /64 counts as one, because one customer gets all of it.
+ */
 export function ownerOf(address: string): string {
   return address.includes(':') ? String(parseRange(`${address.split('%', 1)[0]}/64`)?.first ?? address) : address;
 }

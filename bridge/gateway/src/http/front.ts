@@ -1,7 +1,7 @@
 /**
- * The only port of the gateway: WebSocket upgrades for runners, HTTP for everybody else. It chooses the route and checks
- * the bearer token of the internal API. A stranger may send anything here, so nothing in this file may throw into an
- * event, and nothing a stranger can do takes more than its share of memory or time.
+ * Serves the gateway's only port: WebSocket upgrades for runners, and HTTP for other clients. It routes requests and
+ * checks the bearer token of the internal API. Unauthenticated clients may send anything here, so no event handler in
+ * this file may throw, and the memory and time that such a client can use must be bounded.
  */
 import { once } from 'node:events';
 import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
@@ -28,7 +28,7 @@ import {
 import { Newcomers } from './newcomers.js';
 import { listenForOwner } from './owner-socket.js';
 
-/** The parts that the front needs. `open` routes need no token. */
+/** The dependencies and options of {@link Front}. The routes in `open` need no token. */
 export interface FrontParts {
   readonly host: string;
   readonly port: number;
@@ -41,10 +41,10 @@ export interface FrontParts {
   readonly addressOf: AddressOf;
   readonly now: () => number;
   readonly log: EventLog;
-  /** Takes a new socket. */
+  /** Receives each new WebSocket, before its hello. */
   readonly connected: (socket: WebSocket, stranger: Stranger) => void;
   readonly internal: (request: HttpRequest, path: string) => Promise<HttpAnswer>;
-  /** Without it, only the internal token opens the internal API. */
+  /** Authenticates and serves senders. Without it, the internal API accepts only the internal token. */
   readonly senders?: {
     readonly identify: (token: string) => Promise<Caller | undefined>;
     readonly confirm: (sender: Caller) => Promise<Caller>;
@@ -61,11 +61,11 @@ const INTERNAL = '/internal/v1';
 const REQUEST_WITHIN_MS = 60_000;
 const HEADERS_WITHIN_MS = 20_000;
 const CHECK_EVERY_MS = 5_000;
-/** A hello that lists thousands of jobs fits. A stranger may fill no more memory. */
+/** The most that a client may send before its welcome, in bytes. A hello that lists thousands of jobs fits. */
 const HELLO_BYTES = 512 * 1024;
 /**
- * A piece of a message takes a hundred bytes of memory more than its text. Common clients send pieces of 4 KiB, so the
- * largest message fits. The types of ws do not know this option.
+ * Limits the fragments of a message, because each costs a hundred bytes of memory besides its text. Common clients send
+ * fragments of 4 KiB, so the largest message fits. The type declarations of ws lack this option.
  */
 const PIECES = { maxFragments: 2_048 };
 const CLOSE_WITHIN_MS = 1_000;
@@ -77,14 +77,14 @@ export class Front {
   readonly #server: Server;
   readonly #sockets: WebSocketServer;
   readonly #newcomers: Newcomers;
-  /** Sockets without a welcome, by address. */
+  /** The number of WebSockets that have not been welcomed yet, by address. */
   readonly #strangers = new Map<string, number>();
   #ownerServer: Server | undefined;
   #isClosed = false;
 
   constructor(private readonly parts: FrontParts) {
     const limits = {
-      // An upload of a film may take hours. The files have their own limit, and `#serve` has the one for all others.
+      // An upload may take hours. File transfers have their own timeout, and `#serve` sets one for all other requests.
       requestTimeout: 0,
       headersTimeout: HEADERS_WITHIN_MS,
       connectionsCheckingInterval: CHECK_EVERY_MS,
@@ -99,7 +99,7 @@ export class Front {
       maxPayload: MAX_MESSAGE_BYTES,
       ...PIECES,
       perMessageDeflate: false,
-      // The reader of the messages checks it.
+      // The message parser validates UTF-8 itself.
       skipUTF8Validation: true,
       clientTracking: false,
       handleProtocols: (offered) => (offered.has(SUBPROTOCOL) ? SUBPROTOCOL : false),
@@ -136,7 +136,7 @@ export class Front {
     this.#server.setSecureContext(pair);
   }
 
-  /** Accepts no more runners. HTTP goes on. */
+  /** Refuses further WebSocket upgrades. HTTP requests are still served. */
   refuseRunners(): void {
     this.#isClosed = true;
   }
@@ -152,7 +152,7 @@ export class Front {
   }
 
   #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
-    // No time limit holds for this socket any more, so a stranger could keep it half open for ever.
+    // Destroy a refused socket, because it has no timeout any more and the client could keep it half open for ever.
     const refuse = (status: string): void =>
       void socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`, () => socket.destroy());
     socket.on('error', destroy);
@@ -250,8 +250,8 @@ function destroy(this: Duplex): void {
 }
 
 /**
- * Closes a socket that sends more than a hello needs. The frame is not complete then, so its text never fills the memory.
- * Returns a function that ends this.
+ * Closes a socket that sends more than a hello needs, before the oversized frame can fill the memory. Returns a
+ * function that lifts the limit.
  */
 function closeIfLarge(webSocket: WebSocket, socket: Duplex): () => void {
   let bytes = 0;
@@ -267,7 +267,7 @@ function closeIfLarge(webSocket: WebSocket, socket: Duplex): () => void {
   return () => void socket.off('data', count);
 }
 
-/** The path without its query. A stranger may send any text, so this parses no URL. */
+/** Returns the path without its query. It uses no URL parser, which could throw on untrusted input. */
 function pathOf(request: IncomingMessage): string {
   return (request.url ?? '/').split('?', 1)[0] ?? '';
 }

@@ -1,6 +1,6 @@
 /**
- * The API for the engine (Gateway internal API): jobs, session ops, runners, devices, scaling. {@link opAnswer} implements the
- * document's table of statuses for the results of ops.
+ * Serves the API for engine clients (Gateway internal API): jobs, session ops, runners, devices, scaling.
+ * {@link opAnswer} implements the specification's table of statuses for the results of ops.
  */
 import { randomUUID } from 'node:crypto';
 import { isJsonObject, RawJson } from '@reelhost/reelbolt-protocol';
@@ -38,7 +38,7 @@ export interface ApiParts extends ForwardingParts, InviteParts {
   readonly senders: Senders;
 }
 
-/** Handles a request under `/internal/v1` of the operator, whose token was checked. @throws {HttpError} */
+/** Handles the operator's authenticated request under `/internal/v1`. @throws {HttpError} */
 export async function internalRoute(parts: ApiParts, request: HttpRequest, path: string): Promise<HttpAnswer> {
   const { method } = request;
   const job = /^\/jobs\/([^/]+)$/.exec(path)?.[1];
@@ -112,7 +112,10 @@ export async function createJob(
   return Object.assign(jobView(job, runners), { created });
 }
 
-/** The key of a job does not name its target, so an engine that has changed its mind repeats the request. */
+/**
+ * Moves a queued job to another target. The idempotency key omits the target, so an engine changes it by repeating its
+ * request.
+ */
 async function retarget({ store }: ApiParts, job: Job, target: Target): Promise<Job> {
   const lane = laneAt(target, job);
   await store.queue.addLane(lane);
@@ -135,7 +138,7 @@ async function read(parts: ApiParts, jobId: string, { query, signal }: HttpReque
   const waitMs = waitMsOf(query.get('wait'));
   const until = clock.now() + waitMs;
   for (;;) {
-    // Listen first: the job may end between the look and the wait.
+    // Subscribe before reading the job, or a change between the read and the wait would be missed.
     const change = clock.now() < until ? watch.change(jobId, until, goal === 'started') : undefined;
     const job = known(await store.jobs.readDetailed(jobId));
     const isReached = isTerminal(job.state) || (goal === 'started' && job.state === 'Running');
@@ -160,14 +163,14 @@ async function cancel({ jobsInHand, runners }: ApiParts, jobId: string, failure?
   return json(isTerminal(job.state) ? 200 : 202, jobView(job, runners));
 }
 
-/** The reaper's next round cancels the jobs of this execution, and those that still come in. */
+/** Ends an execution. The reaper's next round cancels its jobs, including those that are submitted later. */
 async function endExecution({ store, clock }: ApiParts, name: string): Promise<HttpAnswer> {
   const executionId = textOf({ executionId: textOfPath(name) }, 'executionId');
   await store.jobs.endExecution(executionId, clock.now());
   return json(202, { executionId });
 }
 
-/** Pauses a runner at all gateways, or lets it work again. Its jobs go on to their end. */
+/** Pauses or resumes a runner at all gateways. Its running jobs continue. */
 async function pause(parts: ApiParts, name: string, isPaused: boolean): Promise<HttpAnswer> {
   const { store, clock, runners, assigner, fleet: watch } = parts;
   const runner = textOfPath(name);
@@ -195,7 +198,7 @@ async function fleet(parts: ApiParts, query: URLSearchParams): Promise<HttpAnswe
   return json(200, { at: new Date(parts.clock.now()).toISOString(), ...viewOf(snapshot, questionOf(query)) });
 }
 
-/** What to show of the fleet. @throws {HttpError} 400 */
+/** Parses the `find` and `most` parameters of a request for the fleet. @throws {HttpError} 400 */
 export function questionOf(query: URLSearchParams): Question {
   const most = Number(query.get('most') ?? USUAL_ROWS);
   if (!Number.isInteger(most) || most < 0 || most > MOST_ROWS) {
@@ -228,7 +231,7 @@ async function runOp(parts: ApiParts, sessionId: string, request: HttpRequest): 
     throw new HttpError(400, 'bad_request', 'op and opId must be strings, and args an object');
   }
   const raw = new RawJson(request.memberText('args') ?? '{}');
-  // The ids are checked here only for their place in the message.
+  // The job and session ids are placeholders, because only the rest of the message needs this check.
   requireSendable({ type: 'op.request', jobId: 'x', sessionId: 'x', payload: { opId, op, args: raw, timeoutSec: 1 } });
   const ask: OpAsk = {
     sessionId,

@@ -1,4 +1,6 @@
-/** What the API offers about jobs beyond the specification: the list, details, keepalive, failing, and a routing preview. */
+/**
+ * Serves the job routes that extend the specification: the list, details, keepalive, failing, and a routing preview.
+ */
 import { uncheckedRequirements } from '@reelhost/reelbolt-protocol/requirements';
 import type { Context } from '../context.js';
 import { type FailureDetail, type JobPage, type JobSummary, STATE_FILTERS } from '../core/history.js';
@@ -152,7 +154,7 @@ export async function keepAlive(
   return json(200, { ended: ids.filter((id) => !open.has(id)) });
 }
 
-/** `POST /routing` */
+/** Serves `POST /routing`, which reports for both targets whether a runner could take such a job. */
 export async function previewRouting(
   { fleet }: JobsParts,
   { body = {} }: Pick<HttpRequest, 'body'>,

@@ -1,15 +1,15 @@
 /**
- * TCP connections that have shown no credential yet. Each takes an open file. One computer could take them all with
- * connections that never say a word, and then the gateway could open neither a file nor its database.
+ * Limits the TCP connections that have not authenticated yet. Each uses a file descriptor, so one computer could use
+ * them all up with idle connections, and the gateway could then open neither a file nor its database.
  */
 import { readFileSync } from 'node:fs';
 import type { Server, Socket } from 'node:net';
 import { ownerOf } from './client-address.js';
 
-/** Files that the gateway needs for itself: its database, its log, uploads, other gateways. */
+/** The file descriptors that are reserved for the gateway's database, log, uploads and calls to other gateways. */
 const OWN_FILES = 100;
 
-/** How many files this process may open. Only Linux tells. */
+/** Returns how many files this process may open, or infinity if that is unknown, as on systems other than Linux. */
 function openFilesLimit(): number {
   try {
     const found = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'));
@@ -19,14 +19,16 @@ function openFilesLimit(): number {
   }
 }
 
-/** Watches one port. */
+/** Counts the unauthenticated connections of one server, and refuses those beyond the limit. */
 export class Newcomers {
-  /** Those of the other side, by its address. */
+  /** The remote ports of the unauthenticated connections, by address. */
   readonly #ports = new Map<string, Set<number | undefined>>();
-  /** One function hears the end of all sockets. They still know their address then. */
+  /** The `close` handler that all sockets share. A socket still has its remote address when this runs. */
   readonly #ended: (this: Socket) => void;
 
-  /** One address may have `most` of them, and never more than half of all open files. */
+  /**
+   * One address may have `most` unauthenticated connections, but never more than half of the server's connection limit.
+   */
   constructor(
     server: Server,
     private readonly most: number,
@@ -44,7 +46,10 @@ export class Newcomers {
     server.on('connection', (socket) => this.#arrived(socket));
   }
 
-  /** The other side has shown who it is. A request over TLS has another socket, but the same address and port. */
+  /**
+   * Stops counting a connection. It is matched by address and port, because a request over TLS has another socket
+   * object.
+   */
   trust({ remoteAddress = '', remotePort }: Socket): void {
     this.#forget(ownerOf(remoteAddress), remotePort);
   }

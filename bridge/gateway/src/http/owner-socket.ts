@@ -1,7 +1,7 @@
 /**
- * A second door to the gateway's APIs: a Unix socket in its state folder. Only the owner can open it, so it needs no
- * token, no address and no certificate. Each gateway of a folder has its own, named after its process. If a
- * gateway in another container has that number, it takes the next one.
+ * Serves the gateway's APIs on a Unix socket in its state folder. Only the owner can open the socket, so it needs no
+ * token or certificate. Each gateway of a folder has its own socket, named after its process id. If a gateway in
+ * another container has that number, the next free number is used.
  */
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
@@ -9,7 +9,7 @@ import { createServer, type RequestListener, type Server } from 'node:http';
 import { connect } from 'node:net';
 import { gatewaySocketOf, gatewaySocketsIn } from '@reelhost/daemon/gateway-sockets';
 
-/** Listens there, and removes the sockets of gateways that were killed. @throws Error when the path is too long */
+/** Listens on the owner's socket, and removes the sockets of killed gateways. @throws Error if the path is too long */
 export async function listenForOwner(stateDir: string, answer: RequestListener): Promise<Server> {
   for (const { path } of gatewaySocketsIn(stateDir)) if (await isAbandoned(path)) rmSync(path, { force: true });
   for (let number = process.pid; ; number++) {
@@ -21,7 +21,10 @@ export async function listenForOwner(stateDir: string, answer: RequestListener):
   }
 }
 
-/** A process id does not tell, because the gateway may run in another container. */
+/**
+ * Whether nothing listens on the socket. Its process id would not show that, because the gateway may run in another
+ * container.
+ */
 async function isAbandoned(path: string): Promise<boolean> {
   const socket = connect(path);
   try {
@@ -36,7 +39,7 @@ async function isAbandoned(path: string): Promise<boolean> {
 
 async function listen(path: string, answer: RequestListener): Promise<Server> {
   const server = createServer(answer);
-  // The file is made at once, and with the right mode: a chmod would come too late.
+  // Set the mode through the umask, because the socket would be open to others until a later chmod.
   const before = process.umask(0o177);
   try {
     server.listen(path);

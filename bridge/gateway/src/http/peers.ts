@@ -1,6 +1,6 @@
 /**
- * Calls from one gateway of a database to another. They carry the internal token. Anybody may have taken the port of a
- * gateway that ended, so the other side must first prove that it is that gateway and knows the key of the database.
+ * Calls the other gateways of a database, with the internal token. Another program may have taken the port of a stopped
+ * gateway, so the other side must first prove that it is that gateway and knows the database's key.
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -10,7 +10,7 @@ import { ReplicaAgent, send } from '../outgoing.js';
 import type { Store } from '../store/store.js';
 import { type HttpAnswer, json } from './http-answer.js';
 
-/** Everybody may ask here. The question is the query. */
+/** The route at which a gateway proves its identity. It needs no token, and its query string is the challenge. */
 export const PROOF_PATH = '/v1/proof';
 const PROOF_HEADER = 'x-reelbolt-proof';
 
@@ -21,7 +21,7 @@ export interface Peer {
 }
 
 export class Peers {
-  /** The instances whose failure is in the log, until they are reached again. */
+  /** The instances that were logged as unreachable and have not been reached since. */
   readonly #unreachable = new Set<string>();
   readonly #agent: ReplicaAgent | undefined;
 
@@ -34,7 +34,7 @@ export class Peers {
     this.#agent = ownCa === undefined ? undefined : new ReplicaAgent(ownCa);
   }
 
-  /** Proves to the one who asks which gateway this is. */
+  /** Answers a challenge with the proof of this gateway's identity. */
   async answer({ url = '' }: IncomingMessage, response: ServerResponse): Promise<HttpAnswer> {
     response.setHeader(PROOF_HEADER, this.#proof(this.store.instance, url.split('?', 2)[1] ?? ''));
     return json(200, {});
@@ -74,7 +74,10 @@ export class Peers {
     this.log?.('warn', 'replica.unreachable', { ...peer, reason: message });
   }
 
-  /** The first word keeps it from being the signature of a job token, which the same key makes. */
+  /**
+   * Signs a challenge. The prefix `gateway|` keeps the result from being a job token's signature, which uses the same
+   * key.
+   */
   #proof(instance: string, question: string): string {
     return createHmac('sha256', this.store.tokenKey).update(`gateway|${instance}|${question}`).digest('base64url');
   }

@@ -1,7 +1,7 @@
 /**
- * Claims jobs for the runners that are connected here, for all of them together. One claim at a time is under way; what
- * happens meanwhile starts the next one. A claim begins when a slot gets free, when a job comes in here, and once a
- * second for the jobs that came in elsewhere.
+ * Claims jobs for all of this gateway's runners together. Only one claim runs at a time, and events during it trigger
+ * the next. A claim starts when a slot becomes free, when a job is submitted here, and once a second for the jobs that
+ * were submitted to other replicas.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
@@ -16,11 +16,11 @@ import type { Availability } from '../store/availability.js';
 import { DatabaseAway } from '../store/database.js';
 import type { Offered } from '../store/rows.js';
 
-/** Jobs of one claim. More of them would keep their rows locked for too long. */
+/** The maximum number of jobs in one claim. More would keep their rows locked for too long. */
 const MOST_AT_ONCE = 100;
-/** Ten jobs cost little more than one. So claims of several jobs do not follow each other sooner. */
+/** The minimum delay after a claim of several jobs. It enlarges the batches, and ten jobs cost little more than one. */
 const TOGETHER_MS = 8;
-/** Lanes that one claim looks at. */
+/** The maximum number of lanes that one claim reads. */
 const LANES_AT_ONCE = 64;
 
 /** A connection with free slots. */
@@ -44,12 +44,14 @@ export class Assigner {
   readonly #waiting = new Set<string>();
   #running: Promise<void> | undefined;
   #next: Promise<void> | undefined;
-  /** Not the gateway's clock: this is about the load of this moment. */
+  /**
+   * The earliest time of the next claim. It uses `performance.now()`, not the gateway's clock, to follow the real load.
+   */
   #notBefore = 0;
 
   constructor(private readonly parts: AssignerParts) {}
 
-  /** Jobs may wait in this lane from now on. */
+  /** Records that this lane may have waiting jobs. */
   waits(lane: string): void {
     this.#waiting.add(lane);
   }
@@ -59,7 +61,7 @@ export class Assigner {
     for (const lane of await this.parts.store.queue.waitingLanes()) this.#waiting.add(lane.id);
   }
 
-  /** Resolves when all jobs that could be assigned at this moment are. Never throws. */
+  /** Assigns the jobs that can be assigned now, and resolves when that is done. Never throws. */
   assign(): Promise<void> {
     if (this.#running === undefined) {
       this.#running = this.#rounds().finally(() => {
@@ -87,7 +89,10 @@ export class Assigner {
     }
   }
 
-  /** One claim. Returns whether another one may bring more. It notes in `full` who has all its pool slots. */
+  /**
+   * Runs one claim, and returns whether another may assign more jobs. Adds the organisations that have used all their
+   * pool slots to `full`.
+   */
   async #claim(full: Set<string>): Promise<boolean> {
     const { store, clock, limits, availability, jobsInHand } = this.parts;
     if (availability.isAway) return false;
@@ -103,18 +108,18 @@ export class Assigner {
     const largest = Math.max(...free.map(({ capabilities }) => capabilities.maxOutputBytes));
     const { jobs, room } = await store.queue.first(looked, Math.min(slots + rejected, MOST_AT_ONCE), largest);
     const found = new Set(jobs.map((job) => job.lane));
-    // Larger jobs may still wait there. The next look finds them.
+    // A lane that is dropped here may still have jobs with larger outputs. The next poll adds it again.
     for (const { id } of looked) {
       if (found.has(id) && looked.length === fitting.length) continue;
       this.#waiting.delete(id);
-      // The others have their turn before this lane has it again.
+      // Move the lane to the end, so that the other lanes are read first.
       if (found.has(id)) this.#waiting.add(id);
     }
     const before = full.size;
     for (const [orgId, slots] of room) if (slots <= 0) full.add(orgId);
 
     const shares = shareOut(jobs, free, store.queue.lanes, room).slice(0, MOST_AT_ONCE);
-    // The lanes of organisations without slots may have hidden those of others.
+    // Try again if an organisation has turned out to be full, because its lanes may have displaced those of others.
     if (shares.length === 0) return full.size > before;
     const wanted = shares.map(({ job, taker }) => ({
       jobId: job.id,
@@ -142,7 +147,7 @@ export class Assigner {
           mine.token,
           taskOpOf(store.queue.lanes.get(job.lane) ?? {}),
         );
-        // The next job goes to somebody who has waited longer.
+        // Move the runner to the end, so that the next job goes to one that has waited longer.
         if (this.parts.runners.free.delete(taker.connection)) this.parts.runners.free.add(taker.connection);
       }
       return claimed.size > 0;
@@ -151,7 +156,7 @@ export class Assigner {
     }
   }
 
-  /** The lanes that somebody here can do now, and enough runners for one claim. */
+  /** Returns the lanes that a runner of this gateway can serve now, and enough runners for one claim. */
   #takers(lanes: readonly Lane[]): { readonly free: Free[]; readonly fitting: Lane[] } {
     const now = this.parts.clock.now();
     const free = new Map<Connection, Free>();

@@ -5,10 +5,13 @@ import type { FleetWatch } from '../fleet/fleet-watch.js';
 import type { Moved } from '../store/rows.js';
 
 const SILENT_AFTER_MS = 45_000;
-/** A younger job may be on its way to a free slot. */
+/** A queued job counts as waiting only after this time, because it may be about to get a free slot. */
 const WAITING_AFTER_MS = 3_000;
 
-/** Silence before `reachableSince` does not count. @returns the queued jobs that have ended */
+/**
+ * Evicts jobs without keepalives that block waiting jobs. Silence before `reachableSince` does not count.
+ * @returns the queued jobs that have ended
+ */
 export async function evictSilent(
   { store, limits, fleet }: Context & { readonly fleet: FleetWatch },
   now: number,
@@ -30,7 +33,7 @@ export async function evictSilent(
     for (const id of blockers.filter((blocker) => !evicted.has(blocker)).slice(0, group.wanted)) evicted.add(id);
   }
   if (evicted.size === 0) return [];
-  // Silent jobs in the queue would take the freed slots one after the other. They have no results to lose.
+  // Cancel the silent queued jobs too, or they would take the freed slots. They have no results to lose.
   const lanes = queues.filter(({ blockers }) => blockers.some((id) => evicted.has(id))).map(({ lane }) => lane);
   return await store.jobs.evict([...evicted], lanes, { since, now, deadline: now + limits.cancelGraceMs });
 }

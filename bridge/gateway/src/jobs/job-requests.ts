@@ -1,7 +1,7 @@
 /**
- * Validates the engine's request for a job and adds defaults (Gateway internal API; Idempotency, jobs). The key is
- * computed here from its four parts. If the request contains a key, it must be equal. A job whose assign could not be
- * sent later is refused now.
+ * Validates the engine's request for a job and adds defaults (Gateway internal API; Idempotency, jobs). The idempotency
+ * key is computed here from its four parts. If the request contains a key, it must be equal. A job whose assign could
+ * not be sent later is refused now.
  */
 import { hash, randomUUID } from 'node:crypto';
 import {
@@ -27,7 +27,7 @@ import { laneOf } from './lanes.js';
 export { laneAt } from './lanes.js';
 
 const GIB = 1024 ** 3;
-/** Default caps per job type. Unknown types get the largest. */
+/** The default output limit of each job type, in bytes. Unknown types get the largest. */
 const OUTPUT_CAPS = new Map([
   ['remotion.workspace-session', 2 * GIB],
   ['video.compile', 4 * GIB],
@@ -40,7 +40,7 @@ const MAX_AVOIDED = 32;
 const MAX_ABANDON_SEC = 86_400;
 const MAX_FFMPEG_MAJOR = 999;
 const SMALL_SPEC = 100_000;
-/** As long as the longest token: its claims hold an organisation of 256 characters. */
+/** A placeholder as long as the longest job token, whose claims hold an organisation id of 256 characters. */
 const LONGEST_TOKEN = 'x'.repeat(2_048);
 
 const NO_OBJECT = 'must be an object';
@@ -122,13 +122,13 @@ export function jobRequestOf(
     avoidRunners: lane.needs === undefined ? null : JSON.stringify(lane.needs.avoidRunners),
     abandonAfterSec: given.abandonAfterSec ?? (given.evictWhenSilent === true ? ONLY_FOR_WAITING_WORK : null),
   };
-  // All other fields were checked above, so nothing else can keep the assign from being sent.
+  // Only the spec and `requires` can make the assign unsendable, because the other fields were validated above.
   const isPlain = job.requires === '{}' && spec.length < SMALL_SPEC;
   if (!isPlain) requireSendable(assignOf({ ...job, leaseEpoch: 1, attempt: 0 }, LONGEST_TOKEN));
   return { job, lane };
 }
 
-/** Refuses what no message can carry. @throws {HttpError} 413 if it is too large, otherwise 400 */
+/** Refuses a message that could not be sent to a runner. @throws {HttpError} 413 if it is too large, otherwise 400 */
 export function requireSendable(draft: Draft): void {
   const written = writeOutbound({ id: randomUUID(), ...draft } as GatewayDraft, 'gatewayToRunner');
   if (written.ok) return;
@@ -137,7 +137,7 @@ export function requireSendable(draft: Draft): void {
   throw new HttpError(413, 'body_too_large', remedy);
 }
 
-/** The part of a request that decides which runners match. @throws {HttpError} 400 */
+/** Reads the fields of a request that decide which runners match. @throws {HttpError} 400 */
 export function demandOf(
   body: JsonObject,
   target: Target,
@@ -163,12 +163,12 @@ function defaultSpec(jobType: string, executionId: string, stepId: string): stri
   return JSON.stringify({ executionId, stepId });
 }
 
-/** A text member of a body. @throws {HttpError} 400 */
+/** Reads a string field of a request body. @throws {HttpError} 400 */
 export function textOf(body: JsonObject, name: string): string {
   return parse(text, body[name], name);
 }
 
-/** A member that is a list of texts. @throws {HttpError} 400 */
+/** Reads a field of a request body that is an array of at most `most` strings. @throws {HttpError} 400 */
 export function textsOf(body: JsonObject, name: string, most: number): string[] {
   return parse(texts(most), body[name], name);
 }

@@ -1,6 +1,6 @@
 /**
- * Requests that wait for the start or the end of a job. They hear at once what happens here. Jobs that end through another gateway
- * are looked up together, once a second.
+ * Wakes the requests that wait for a job to start or end. A change at this gateway wakes them at once. Changes at other
+ * replicas are polled once a second.
  */
 import type { GatewayClock } from '../clock.js';
 import type { Store } from '../store/store.js';

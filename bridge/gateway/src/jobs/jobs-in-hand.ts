@@ -1,6 +1,6 @@
 /**
- * What follows when a job comes into a runner's hands or leaves them: the offer, the cancel, the release of a waiting op,
- * the next claim. The database has decided before; this file tells everybody concerned.
+ * Notifies runners and waiting requests when a job is assigned to a runner or leaves it: sends offers and cancels,
+ * releases waiting ops, and triggers the next claim. The database records each change first.
  */
 import { CLOSE_CODES, RawJson } from '@reelhost/reelbolt-protocol';
 import type { JobTokens, TokenClaims } from '../auth/tokens.js';
@@ -31,7 +31,9 @@ interface JobsInHandParts extends SlowOffersParts {
 }
 
 export class JobsInHand {
-  /** Offers by the time of their answer. Nearly all are answered long before, so one timer serves them. */
+  /**
+   * The open offers, ordered by deadline. They share one timer, because nearly all are answered long before it fires.
+   */
   #offers: { readonly held: Held; readonly answerBy: number }[] = [];
   readonly #slowOffers: SlowOffers;
 
@@ -50,13 +52,16 @@ export class JobsInHand {
     return { jobId, ...(sessionId === null ? {} : { sessionId }), epoch, orgId, exp };
   }
 
-  /** The gateway's own assigner passes no token, so that nothing comes between a claim on SQLite and its offer. */
+  /**
+   * Signs an offer's token synchronously. The gateway's own assigner relies on this, so that nothing runs between a
+   * claim on SQLite and its offer.
+   */
   #blockingTokenFor(job: Offered): OfferToken {
     const claims = this.#claimsOf(job);
     return { text: this.parts.tokens.mint(claims), endsAt: claims.exp * 1000 };
   }
 
-  /** Sends the assign of a claimed job. If it cannot be sent, the job returns to the queue when its time is over. */
+  /** Sends the assign of a claimed job. If it cannot be sent, the job returns to the queue when the offer expires. */
   offer(
     connection: Connection,
     job: Offered,
@@ -88,7 +93,7 @@ export class JobsInHand {
       if (connection.welcomed !== undefined) this.#slowOffers.interrupted(jobId, connection.welcomed.identity, lostMs);
     });
     const answerBy = job.answerBy ?? clock.now();
-    // A large spec has more time, and would hold up the shared timer.
+    // An offer with a large spec has a later deadline, which would delay the shared timer, so it gets its own.
     if (answerBy > clock.now() + limits.acceptWithinMs) return this.#atDeadline(answerBy);
     this.#offers.push({ held, answerBy });
     if (this.#offers.length === 1) this.#awaitFirst();
@@ -108,7 +113,7 @@ export class JobsInHand {
     });
   }
 
-  /** A job goes on with its runner's new connection. An offer in a hello counts as accepted. */
+  /** Moves a job to its runner's new connection. An offer that the hello lists counts as accepted. */
   resume(connection: Connection, job: Resumed, link: number): void {
     const held = resumedHold(job, link, this.parts.clock.now());
     this.parts.runners.take(connection, held);
@@ -116,7 +121,7 @@ export class JobsInHand {
     else if (held.sessionId !== undefined) this.parts.ops.runnerIsReady(held.sessionId);
   }
 
-  /** A runner lists a job that is not his any more. A lease that is over ends in the same turn. */
+  /** Tells a runner to stop a job that its hello lists but that it no longer holds. Also ends an expired lease. */
   async refuse(connection: Connection, { jobId, leaseEpoch }: Listed): Promise<void> {
     const { store, clock, availability } = this.parts;
     const job = await store.jobs.read(jobId);
@@ -138,7 +143,7 @@ export class JobsInHand {
     return job;
   }
 
-  /** Tells the runner to stop, once, and releases a waiting op. Runners of other gateways hear it from theirs. */
+  /** Tells the runner to stop, once, and releases a waiting op. A runner of another replica is told by that replica. */
   tellCancelled(jobId: string, reason: CancelReason, deadline: number | null): void {
     this.#atDeadline(deadline ?? this.parts.clock.now());
     const inHand = this.parts.runners.ofJob(jobId);
@@ -157,8 +162,8 @@ export class JobsInHand {
   }
 
   /**
-   * These jobs have left their runners' hands. With `tell`, connected runners are told to stop. `reason` overrides the
-   * class of the stored failure.
+   * Handles jobs that have ended or returned to the queue. With `tell`, their connected runners get a cancel with that
+   * reason. `reason` overrides the class of the stored failure.
    */
   left(moved: readonly Moved[], tell?: CancelReason, reason?: EndReason): void {
     const { runners, ops, watch, assigner, clock, limits, log, tally, health, availability } = this.parts;
@@ -175,7 +180,8 @@ export class JobsInHand {
         if (state === 'Queued') connection.spare(id, clock.now() + limits.rejectCooldownMs);
         if (tell !== undefined && !held.isCancelled) this.sendCancel(connection, id, tell);
         if (held.sessionId !== undefined) ops.look(held.sessionId);
-        // A runner that sends no `complete` after `close` has declared this slot already.
+        // Offer the freed slot now, because a runner that sends no `complete` after `close` has already declared it
+        // free.
         if (connection.freeSlots > 0) runners.free.add(connection);
       }
       watch.changed(id);
@@ -184,26 +190,28 @@ export class JobsInHand {
     if (moved.length > 0) void assigner.assign();
   }
 
-  /** A runner does not hold this job any more, for a reason that the database knows. */
+  /** Forgets a job that this connection no longer holds according to the database. */
   lose(connection: Connection, jobId: string): void {
     const sessionId = this.parts.runners.drop(jobId, connection)?.held.sessionId;
     if (sessionId !== undefined) this.parts.ops.look(sessionId);
   }
 
-  /** Ends the leases of a revoked device, says goodbye and closes (Revocation). */
+  /** Ends the leases of a revoked device, sends `bye` and closes its connection (Revocation). */
   async revoke(runnerKey: string): Promise<void> {
     const { store, runners, clock } = this.parts;
     this.left(await store.jobs.expireAllOf(runnerKey, clock.now()), 'revoked');
     runners.ofKey(runnerKey)?.close(CLOSE_CODES.unauthenticated, 'device revoked', 'device revoked');
   }
 
-  /** Ends what waited long enough for an answer: offers, cancels, the `complete` after a `close`. */
+  /**
+   * Applies the deadlines that have passed: for accepting an offer, answering a cancel, and `complete` after `close`.
+   */
   passDeadlines(): void {
     const { availability, store, clock } = this.parts;
     availability.inBackground('deadlines', async () => this.left(await store.jobs.passDeadlines(clock.now())));
   }
 
-  /** The engine closed a session. Its job ends at the runner's `complete`, or at this time. */
+  /** Schedules the end of a job whose session is closed, in case the runner sends no `complete` by this time. */
   completeIsDue(at: number): void {
     this.#atDeadline(at);
   }
@@ -213,7 +221,7 @@ export class JobsInHand {
   }
 }
 
-/** A job in the hands of the connection with the number `link`, whose hello listed it. */
+/** Builds the record of a job that is resumed on the connection with the number `link`. */
 export function resumedHold(job: Resumed, link: number, now: number): Held {
   return {
     hold: { jobId: job.id, epoch: job.leaseEpoch, link },
@@ -237,7 +245,10 @@ export function isOverdue(job: Job | undefined, now: number): boolean {
   return job !== undefined && job.leaseExpiresAt !== null && job.leaseExpiresAt <= now;
 }
 
-/** The assign of a job. It must not name the session: hosts of 0.3.0 tell this gateway from ReelBolt's by that. */
+/**
+ * Builds a job's `assign`. It must not name the session, because hosts of 0.3.0 use that to distinguish this gateway
+ * from ReelBolt's.
+ */
 export function assignOf(
   job: Omit<Offered, 'leaseExpiresAt' | 'answerBy' | 'sessionId'>,
   jobToken: string,

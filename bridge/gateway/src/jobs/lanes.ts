@@ -31,7 +31,7 @@ export function laneOf(target: Target, orgId: string, jobType: string, requires:
     name,
     Array.isArray(requires[name]) ? sorted(requires[name]) : requires[name],
   ]);
-  // Lanes with pins alone keep the ids under which they are stored.
+  // Omit `needs` if the image digest and the font set describe the lane fully, so that its stored id stays the same.
   const isPlain = avoided.length === 0 && checked.every((name) => name in lane);
   const full = isPlain
     ? lane

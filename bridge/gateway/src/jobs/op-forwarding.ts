@@ -1,7 +1,7 @@
 /**
- * Brings an op to the gateway that has the session's runner (Session ops; replicas). An op is forwarded once. If that
- * gateway cannot be reached or does not have the runner, this one reads the session's row again: a runner is back
- * within seconds, and then the same opId goes to its new gateway.
+ * Forwards an op to the gateway to which the session's runner is connected (Session ops; replicas). An op makes at most
+ * one hop. If that gateway is unreachable or does not have the runner, this one reads the session's row again, because
+ * a runner reconnects within seconds. The same opId then goes to the runner's new gateway.
  */
 
 import type { Context } from '../context.js';
@@ -46,7 +46,7 @@ export async function runWhereItIs(
     if (route.kind === 'unknown' || session === undefined) throw noSuchSession();
     if (route.kind === 'lost') return route;
     if (route.kind === 'here') {
-      // The runner is away, or just back. Two looks at once would tell the same.
+      // The runner is disconnected or has just reconnected. Pause, because an immediate retry would find the same.
       if (!isFirst) await pause(parts, ask.signal);
       const outcome = await ops.ask(ask, session.timeoutSec);
       if (outcome.kind !== 'moved') return outcome;
@@ -56,7 +56,7 @@ export async function runWhereItIs(
     const sentAt = clock.now();
     const answer = await forwarded(parts, route, ask, request);
     if (answer !== undefined) return answer;
-    // A connection that held for long and then broke says nothing about the gateway behind it.
+    // Restart the wait after a request that stayed open for long, because its failure says nothing about the gateway.
     if (unreachableSince === undefined || clock.now() - sentAt > limits.ownerAwayMs) unreachableSince = clock.now();
     if (clock.now() - unreachableSince >= limits.ownerAwayMs) {
       throw new HttpError(502, 'session_owner_unreachable', `the gateway ${route.instance} cannot be reached`, {
@@ -78,7 +78,7 @@ async function pause({ clock }: ForwardingParts, signal: AbortSignal): Promise<v
   });
 }
 
-/** The unchanged answer of another gateway, or undefined if the op must be brought elsewhere. */
+/** Forwards an op, and returns the other gateway's response unchanged, or undefined if the op must be routed again. */
 async function forwarded(
   parts: ForwardingParts,
   { instance, address }: { readonly instance: string; readonly address: string | null },
@@ -94,7 +94,7 @@ async function forwarded(
         'content-type': 'application/json',
         [FORWARDED_HEADER]: parts.store.instance,
       },
-      // The other gateway must not choose another id: this one may bring the op elsewhere.
+      // Always send the opId, because a retry at another gateway must use the same one.
       body: `${JSON.stringify({ ...request.body, opId: ask.opId, args: undefined }).slice(0, -1)},"args":${ask.args.text}}`,
       signal: ask.signal,
     });

@@ -1,11 +1,14 @@
 /**
- * The time that counts towards an op's timeout. It stands still while large requests occupy the runner's connection,
- * because they hold up other requests and the receipts for answers.
+ * Measures the time that counts towards an op's timeout. The time is paused while large requests occupy the runner's
+ * connection, because they delay other requests and the acknowledgements of answers.
  */
 import type { GatewayClock } from '../clock.js';
 import type { Connection } from '../runners/connection.js';
 
-/** The first one may be dead already. Without a bound, a runner that never reads could postpone a timeout for ever. */
+/**
+ * How many connections can pause one op's time. The first may already be dead. Without a limit, a runner that never
+ * reads could postpone the timeout for ever.
+ */
 const MAX_CONNECTIONS = 2;
 
 export class OpTime {
@@ -21,7 +24,7 @@ export class OpTime {
     return this.clock.now() - this.#askedAt - busyMs;
   }
 
-  /** The op travels over this connection from now on. */
+  /** Records that the op now uses this connection. */
   follow(connection: Connection): void {
     if (this.#followed.length === MAX_CONNECTIONS || this.#followed.at(-1)?.connection === connection) return;
     this.#followed.push({ connection, earlierBusyMs: connection.busyMs });

@@ -1,9 +1,10 @@
 /**
- * The ops of sessions. A session has one op in flight. Requests with the same opId wait for the same answer; any other op
- * is refused. An op's arguments live only here, in the memory of the gateway that hears the engine or its forwarder.
+ * Runs the ops of sessions. A session has at most one op in flight. Requests with the same opId wait for the same
+ * answer, and any other op is refused. An op's arguments are kept only in memory.
  *
- * An op waits while its runner is away. When the runner is back here, the op is sent again with its opId. When the runner
- * is back elsewhere, or the session is lost, those who wait hear it and look again.
+ * An op waits while its runner is disconnected. If the runner reconnects here, the op is sent again with its opId. If
+ * the runner reconnects elsewhere, or the session is lost, the waiting requests are released and look up the route
+ * again.
  */
 import { RawJson, type RunnerMessage } from '@reelhost/reelbolt-protocol';
 import { cannotCross, slowLineText } from '@reelhost/reelbolt-protocol/internal';
@@ -21,13 +22,13 @@ import { OpTime } from './op-time.js';
 /** A postponed timeout is checked no more often than this. */
 const RECHECK_MS = 1_000;
 
-/** An op as the engine asks for it. */
+/** An engine client's request for an op. */
 export interface OpAsk {
   readonly sessionId: string;
   readonly opId: string;
   readonly op: string;
   readonly args: RawJson;
-  /** At most the job's own. */
+  /** The op's timeout, which is capped at the job's. */
   readonly timeoutSec: number | undefined;
   /** Aborted when nobody waits for the answer any more. */
   readonly signal: AbortSignal;
@@ -50,7 +51,7 @@ interface Pending {
   readonly op: string;
   readonly args: RawJson;
   timeoutSec: number;
-  /** How long its request was on the line of connections that ended before it had arrived. */
+  /** The time spent sending the op's request over connections that closed before it arrived. */
   lostMs: number;
   readonly waiters: Map<(outcome: OpOutcome) => void, OpTime>;
 }
@@ -64,12 +65,12 @@ interface OpsParts extends Context {
 }
 
 export class Ops {
-  /** By session. */
+  /** The op in flight, by session id. */
   readonly #pending = new Map<string, Pending>();
 
   constructor(private readonly parts: OpsParts) {}
 
-  /** Runs an op, or waits for the one that runs under this id. `jobTimeoutSec` is the longest time for it. */
+  /** Runs an op, or waits for the running op with the same id. `jobTimeoutSec` caps the op's timeout. */
   ask(ask: OpAsk, jobTimeoutSec: number): Promise<OpOutcome> {
     const { sessionId, opId, op, args } = ask;
     const known = this.#pending.get(sessionId);
@@ -78,12 +79,12 @@ export class Ops {
     const pending: Pending = known ?? { opId, op, args, timeoutSec, lostMs: 0, waiters: new Map() };
     this.#pending.set(sessionId, pending);
     const outcome = this.#wait(pending, timeoutSec, ask);
-    // If nobody waited any more, the engine has tried again. Ask the runner again, too.
+    // Send the op if it is new, or if the engine is retrying it after all earlier requests have given up.
     if (pending.waiters.size === 1) this.#sendSoon(sessionId);
     return outcome;
   }
 
-  /** The op for which somebody waits here, or undefined. */
+  /** Returns the session's op that is in flight at this gateway, if any. */
   running(sessionId: string): { readonly op: string; readonly opId: string } | undefined {
     return this.#pending.get(sessionId);
   }
@@ -93,19 +94,19 @@ export class Ops {
     return this.#pending.size;
   }
 
-  /** The runner of this session can take ops: it has accepted the job, or it is back. */
+  /** Sends the session's pending op. Call this when the runner has accepted the job or has reconnected. */
   runnerIsReady(sessionId: string): void {
     this.#sendSoon(sessionId);
   }
 
-  /** A fenced `op.response`. Returns false if its runner does not hold the session any more. */
+  /** Handles an `op.response` that has passed fencing. Returns false if its runner no longer holds the session. */
   async answered(
     held: Held,
     { sessionId, payload, resultText }: RunnerMessage & { type: 'op.response' },
   ): Promise<boolean> {
     const { store, clock, limits, jobsInHand, runners, failedOps, health } = this.parts;
     if (held.sessionId !== sessionId || held.state !== 'running') return true;
-    // No op has such an id. PostgreSQL would refuse it, and whatever is written together with it.
+    // Ignore an id that no op can have. PostgreSQL would reject it, and fail the other writes of its commit.
     if (UNSTORABLE.test(payload.opId)) return true;
     const pending = this.#pending.get(sessionId);
     const isAwaited = pending?.opId === payload.opId;
@@ -115,7 +116,7 @@ export class Ops {
     if (pending === undefined || !isAwaited) return true;
     const failure = failureOfOp(pending.op, payload);
     if (failure !== undefined) await health.failed(held.hold, failure);
-    // The exit code of a task is a failure of the op, although the op has an answer.
+    // A task's non-zero exit code counts as a failure of the op, although the answer is `ok`.
     if (payload.ok && !(failure !== undefined && isTaskOp(pending.op)))
       await health.opSucceeded(held.hold.jobId, pending.op);
     const runnerKey = runners.ofSession(sessionId)?.connection.welcomed?.identity.key ?? '';
@@ -138,12 +139,15 @@ export class Ops {
     for (const resolve of pending?.waiters.keys() ?? []) resolve(outcome);
   }
 
-  /** Something happened to a session. Those who wait for its op look again where it is served. */
+  /** Makes the requests that wait for a session's op look up its route again, unless its runner is connected here. */
   look(sessionId: string): void {
     if (this.parts.runners.ofSession(sessionId) === undefined) this.end(sessionId, { kind: 'moved' });
   }
 
-  /** Looks where the sessions are whose runners are away. @throws {DatabaseAway} */
+  /**
+   * Polls the routes of pending ops whose runners are disconnected, and releases the ops that cannot be served here.
+   * @throws {DatabaseAway}
+   */
   async lookForRunners(): Promise<void> {
     const { store, runners, availability } = this.parts;
     const away = [...this.#pending.keys()].filter((sessionId) => runners.ofSession(sessionId) === undefined);
@@ -187,7 +191,7 @@ export class Ops {
     this.parts.availability.inBackground('op', () => this.#send(sessionId));
   }
 
-  /** Sends the op to its runner if it can take one. The op is in the session's row before it leaves. */
+  /** Sends the op if its runner is ready. The op's id is stored in the session's row before the op is sent. */
   async #send(sessionId: string): Promise<void> {
     const { runners, store, clock, limits } = this.parts;
     const pending = this.#pending.get(sessionId);
@@ -199,8 +203,8 @@ export class Ops {
     if (cannotCross(pending.lostMs, limits.leaseMs)) return this.#abandon(held, sessionId, pending);
     const begun = await store.sessions.beginOp(held.hold, sessionId, opId, clock.now());
     if (begun.kind === 'mine') {
-      // An earlier answer may have arrived meanwhile. Even so the runner must answer once more: that ends the op in the
-      // session's row, and other ops may begin.
+      // Send the op even if an earlier answer has arrived meanwhile. Only another answer clears the op from the
+      // session's row, so that other ops can begin.
       const payload = { opId, op, args, timeoutSec };
       connection.send({ type: 'op.request', jobId: held.hold.jobId, sessionId, payload }, (lostMs) => {
         pending.lostMs += lostMs;
@@ -211,7 +215,7 @@ export class Ops {
     }
   }
 
-  /** Fails an op whose request cannot cross the line. Its session goes on. */
+  /** Fails an op whose request is too large for the runner's slow link. The session stays open. */
   async #abandon(held: Held, sessionId: string, pending: Pending): Promise<void> {
     const { store, clock, limits, log } = this.parts;
     const { opId, args } = pending;
@@ -224,5 +228,5 @@ export class Ops {
   }
 }
 
-/** Arguments that were left out. */
+/** The arguments of an op whose request has none. */
 export const NO_ARGS = new RawJson('{}');

@@ -1,6 +1,6 @@
 /**
- * Renews leases. The heartbeats of all runners are written together, a few times a second: one statement for hundreds
- * costs as much as a few single ones. A runner without jobs needs no write.
+ * Renews leases. The heartbeats of all runners are written together, a few times a second, because one statement for
+ * hundreds of leases costs as much as a few single ones. A runner without jobs needs no write.
  */
 
 import type { Context } from '../context.js';
@@ -22,7 +22,7 @@ interface RenewalsParts extends Context {
 }
 
 export class Renewals {
-  /** Grows during a write. */
+  /** The pending renewals. More may be appended while a write is in progress. */
   #requests: Request[] = [];
   #isWriting = false;
   #wroteAt = Number.NEGATIVE_INFINITY;
@@ -47,7 +47,7 @@ export class Renewals {
     });
   }
 
-  /** After an outage: renews what connected runners hold, also leases that ended after `since`. */
+  /** Renews the leases of all connected runners after an outage, including those that expired after `since`. */
   async renewAll(since: number): Promise<void> {
     await this.#write(
       this.parts.runners.held.map(({ held }) => held),
@@ -67,14 +67,14 @@ export class Renewals {
 
   async #writeAll(): Promise<void> {
     const requests = [...this.#requests];
-    // A runner may list a job again and again. One renewal is enough for all of that.
+    // Renew each job only once, although several heartbeats may list it.
     const all = [...new Set(requests.flatMap(({ held }) => held))];
     try {
       const renewed = await this.#write(all, this.parts.clock.now()).catch((cause) => this.#vouch(all, cause));
       this.#requests = this.#requests.slice(requests.length);
       for (const { written } of requests) written(renewed);
     } catch (cause) {
-      // After a long outage this is done again, with everything that came in meanwhile.
+      // The caller retries after the outage, and then includes the requests that have arrived meanwhile.
       if (cause instanceof DatabaseAway) throw cause;
       this.parts.log('error', 'renewals.failed', { error: String(cause) });
     }
@@ -84,8 +84,8 @@ export class Renewals {
   }
 
   /**
-   * Renews leases without the database, because no runner should stop for its restart. Another gateway may still reach
-   * the database and give a job away: then the next write shows it, and the runner stops.
+   * Renews leases in memory, so that a database restart stops no runner. If another gateway still reaches the database
+   * and reassigns a job, the next write reveals that, and the runner stops the job.
    */
   #vouch(all: readonly Held[], cause: unknown): ReadonlySet<string> {
     const { availability, clock, limits } = this.parts;

@@ -6,7 +6,7 @@ import { DAY_MS } from '../core/limits.js';
 import { startGateway } from '../gateway.js';
 import { openSqlite } from '../store/sqlite.js';
 
-test('the history outlives a start with a clock that is a year ahead, but not an hour of it', async () => {
+test('the history survives a start with a clock that is a year ahead, unless that lasts an hour', async () => {
   const ownerFolder = mkdtempSync(join(tmpdir(), 'retention-'));
   onTestFinished(() => rmSync(ownerFolder, { recursive: true }));
   const closedAt = Date.now();

@@ -1,7 +1,7 @@
 /**
- * What happens without a message. Once a second a gateway learns what happened elsewhere: new jobs, cancels, runners
- * that came back. Every ten seconds it ends lost leases and checks its runners; one gateway at a time does that for the
- * jobs of all. After an outage of the database nobody ends a lease for a while.
+ * Runs the periodic maintenance. Once a second a gateway polls for changes at other replicas: new jobs, cancels and
+ * reconnected runners. Every ten seconds it checks its own runners and their leases, and the gateway that holds the
+ * leader lease reaps the jobs of all replicas. No lease expires during the grace period after a database outage.
  */
 import type { RetentionClock } from '@reelhost/daemon/internal';
 import { CLOSE_CODES } from '@reelhost/reelbolt-protocol';
@@ -22,7 +22,7 @@ import type { JobsInHand } from './jobs-in-hand.js';
 import type { Ops } from './ops.js';
 
 const LOOK_EVERY_MS = 1_000;
-/** The removal of old jobs rests three times as long as it works, so that others have their turn. */
+/** The removal of old jobs pauses three times as long as it works, so that other writers get their turn. */
 const REST = 3;
 const SHORTEST_REST_MS = 5;
 
@@ -44,26 +44,26 @@ export class Rounds {
   #hasReaped = false;
   /** When a round last reached the database but reaped nothing, because runners had time to renew their leases. */
   #skippedAt = Number.NEGATIVE_INFINITY;
-  /** Since then this gateway could record keepalives without a break. */
+  /** The time since which this gateway has been able to record keepalives without interruption. */
   #reachableSince = 0;
 
   constructor(
     private readonly parts: RoundsParts,
-    /** Where other gateways reach this one. */
+    /** Returns the URL at which other gateways reach this one. */
     private readonly address: () => string,
     private readonly tidy: () => void,
     private readonly retention?: RetentionClock,
   ) {}
 
-  /** Does both kinds of rounds once, then regularly. */
+  /** Runs the reaper and the poll once, and then schedules both. */
   async start(): Promise<void> {
     this.#reachableSince = this.parts.clock.now();
     await this.#reap();
-    // Only the gateway that takes the reaper's duty learns whether an outage has just ended.
+    // Start with a grace period, because only the holder of the leader lease can tell whether an outage has just ended.
     if (!this.#hasReaped) this.parts.availability.keepCalm();
     await this.#look();
     this.#repeat(this.parts.limits.reaperEveryMs, () => this.#reap());
-    // Gateways that start together do not ask together for ever.
+    // Add jitter, so that gateways that start together do not always poll at the same moment.
     this.#repeat(LOOK_EVERY_MS, () => this.#look(), 0.1);
   }
 
@@ -119,10 +119,12 @@ export class Rounds {
         if (held.leaseEndsAt <= now) jobsInHand.left(await store.jobs.expire(held.hold.jobId, now), 'lease_lost');
       }
       const unguardedMs = await store.duties.take('reaper', now + 2 * limits.reaperEveryMs, now);
-      // The duty also lapses during a grace period. That is no new outage, or each one would start the next.
+      // The leader lease also lapses during a grace period. If that counted as an outage, each period would start
+      // another.
       const hasWaited = now - this.#skippedAt < 2 * limits.reaperEveryMs;
       if (unguardedMs !== undefined && unguardedMs > limits.reaperEveryMs && !hasWaited) {
-        // The database was away, or all gateways were. Runners of others may not have renewed their leases yet.
+        // The database or all gateways were down, so the runners of other replicas may not have renewed their leases
+        // yet.
         availability.keepCalm();
       } else if (unguardedMs !== undefined) {
         this.#hasReaped = true;
@@ -140,7 +142,7 @@ export class Rounds {
     });
   }
 
-  /** Removes old jobs until none is left. Rounds that come meanwhile leave it to this one. */
+  /** Removes old jobs in batches until none is left. Does nothing if a removal is already in progress. */
   async #removeEnded(): Promise<void> {
     const { store, clock, limits } = this.parts;
     if (this.#isRemoving) return;
@@ -157,7 +159,10 @@ export class Rounds {
     this.#isRemoving = false;
   }
 
-  /** Who came in with a credential that was removed must come again. An honest worker has the new one, and keeps its jobs. */
+  /**
+   * Reloads the pool credentials, and disconnects the workers whose credential was removed. A worker that has the new
+   * credential reconnects and keeps its jobs.
+   */
   #readPoolCredentials(): void {
     const { pool, runners, log } = this.parts;
     try {
@@ -174,7 +179,10 @@ export class Rounds {
     }
   }
 
-  /** Another gateway may have revoked a device, disabled an organisation or welcomed the same runner. */
+  /**
+   * Closes a connection if, perhaps at another gateway, its device was revoked, its organisation was disabled, or its
+   * runner has reconnected.
+   */
   async #check({ runnerKey, link, revokedAt, disabledAt }: Standing): Promise<void> {
     const connection = this.parts.runners.ofKey(runnerKey);
     const ownLink = connection?.welcomed?.link ?? 0;

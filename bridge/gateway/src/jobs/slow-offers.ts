@@ -1,6 +1,7 @@
 /**
- * Spaces out the offers of a spec that does not cross a runner's line, so that the line can recover and carry other jobs.
- * The job fails when that has lasted for every connected runner. Its lane names those runners, so all replicas know them.
+ * Backs off the offers of a job whose spec is too large for a runner's slow link, so that the link can recover and
+ * carry other jobs. The job fails once every matching connected runner has proved too slow. The job's lane lists those
+ * runners, so that all replicas know them.
  */
 import { cannotCross, slowLineText } from '@reelhost/reelbolt-protocol/internal';
 import type { Context } from '../context.js';
@@ -13,17 +14,20 @@ import type { NewFailure } from '../store/failures.js';
 import type { Assigner } from './assigner.js';
 import { laneWithSlow } from './lanes.js';
 
-/** How long the gateway remembers that a job's spec was on a line in vain. */
+/** How long the gateway remembers the failed transfers of a job's spec to a runner. */
 const KEEP_LOST_OFFERS_MS = 24 * 3_600_000;
-/** The pause after a round of vain offers. It doubles until the runner counts as slow. */
+/** The backoff after the first round of failed offers. It doubles until the runner counts as slow. */
 const FIRST_PAUSE_MS = 60_000;
 const SLOW_AFTER_ROUNDS = 4;
 
 interface Tries {
-  /** How long the offers of this round were on the line in vain. */
+  /** The time spent on failed transfers of the spec in this round. */
   lostMs: number;
   rounds: number;
-  /** Whether only slow runners were connected after the last round. Another one may have been reconnecting. */
+  /**
+   * Whether only slow runners matched after the last round. The job fails only if that happens twice in a row, because
+   * another runner may have been reconnecting.
+   */
   wasHopeless: boolean;
 }
 
@@ -35,7 +39,7 @@ export interface SlowOffersParts extends Context {
 }
 
 export class SlowOffers {
-  /** By job and runner. */
+  /** The failed transfers, by job and runner. */
   readonly #tries = new Map<string, Tries>();
 
   constructor(

@@ -1,6 +1,6 @@
 /**
- * Live updates for one viewer, as server-sent events. An event has only the parts that have changed since the last one.
- * A viewer that does not read gets nothing new until it does.
+ * Sends the dashboard's live updates to one viewer, as server-sent events. An event has only the parts that have
+ * changed since the last one. A viewer that does not read gets nothing new until it does.
  */
 import type { ServerResponse } from 'node:http';
 import type { Context } from '../context.js';
@@ -9,12 +9,15 @@ import type { FleetWatch } from '../fleet/fleet-watch.js';
 import { DatabaseAway } from '../store/database.js';
 
 const EVERY_MS = 1_000;
-/** Proxies close a connection that is silent for longer, and the page takes it for lost after 30 s. */
+/**
+ * The maximum time between events. Proxies close silent connections, and the dashboard reconnects after 30 s of
+ * silence.
+ */
 const SIGN_OF_LIFE_MS = 15_000;
-/** So soon a viewer that has logged out elsewhere sees nothing more. */
+/** How often the viewer's session is checked, so that the updates stop after a logout elsewhere. */
 const CHECK_EVERY_MS = 30_000;
 
-/** Sends updates until the viewer leaves or `isAllowed` says no. */
+/** Sends updates until the viewer disconnects or `isAllowed` returns false. */
 export function sendUpdates(
   { fleet, clock, log }: Context & { readonly fleet: FleetWatch },
   response: ServerResponse,
@@ -27,7 +30,7 @@ export function sendUpdates(
   response.writeHead(200, {
     'content-type': 'text/event-stream; charset=utf-8',
     'cache-control': 'no-store',
-    // Proxies of a common kind would collect the events.
+    // Stops proxies such as nginx from buffering the events.
     'x-accel-buffering': 'no',
   });
   const write = (changed: readonly string[]): void => {

@@ -1,7 +1,7 @@
 /**
- * The login of the page. Whoever has the page's token gets a cookie for twelve hours. The token opens only the page: it
- * can stop work, but it cannot order any. Tries are not counted, because a count lets anybody lock all others out. The
- * token is too long to be guessed instead.
+ * Handles the dashboard's login. The dashboard token is exchanged for a cookie that lasts twelve hours. The token opens
+ * only the dashboard, which can stop work but not submit any. Failed logins are not rate-limited, because anybody could
+ * then lock out all others. Instead, the token must be too long to guess.
  */
 import { randomBytes } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -14,11 +14,11 @@ const SESSION_SEC = 12 * 3_600;
 /** A token of fewer characters could be guessed. */
 export const SHORTEST_TOKEN = 20;
 
-/** Marks the key of a link, so that the key of a session is no link. */
+/** The prefix under which a login link's key is stored, so that a session's key cannot be used as a link. */
 const LINK = 'link ';
 const LINK_MS = 10 * 60_000;
 
-/** The part of a link that logs somebody in once, at any gateway of the database. */
+/** Creates the key of a login link, which works once, at any gateway of the database. */
 export async function linkKey({ store, clock }: Pick<Context, 'store' | 'clock'>): Promise<string> {
   const key = randomBytes(32).toString('base64url');
   await store.pageSessions.begin(LINK + key, clock.now() + LINK_MS, clock.now());
@@ -47,7 +47,7 @@ export class Login {
   async #opens(given: string, now: number): Promise<boolean> {
     const { pageSessions } = this.parts.store;
     if (isSameSecret(given, this.token)) return true;
-    // Reading comes first, so that no stranger makes the database write.
+    // Read before deleting, so that an unauthenticated client cannot cause a database write.
     return (await pageSessions.isOpen(LINK + given, now)) && (await pageSessions.end(LINK + given, now));
   }
 
@@ -63,8 +63,9 @@ export class Login {
 }
 
 /**
- * Refuses what another site makes a browser send. A browser names the site in `Origin` whenever a request can change
- * something. @throws {HttpError} 403
+ * Refuses cross-site requests. A browser names the calling site in `Origin` for every request that can change
+ * something.
+ * @throws {HttpError} 403
  */
 export function requireOwnSite({ headers }: IncomingMessage): void {
   const site = /^https?:\/\/(.+)$/.exec(headers.origin ?? '')?.[1];
@@ -78,8 +79,9 @@ export function requireOwnSite({ headers }: IncomingMessage): void {
 }
 
 /**
- * Browsers send a cookie to every port of a host, and any port may replace it. So its name has the port, as the browser
- * dialled it. `__Host-` keeps other names of a domain and plain HTTP from setting it; browsers take it with TLS only.
+ * Returns the session cookie's names. They include the port, because browsers share cookies among all ports of a host.
+ * The prefix `__Host-` stops sibling domains and plain HTTP from setting the cookie, but browsers accept it only with
+ * TLS.
  */
 function cookieOf({ headers }: IncomingMessage): { readonly plain: string; readonly secure: string } {
   const plain = `reelhost_page${/:(\d+)$/.exec(headers.host ?? '')?.[0].replace(':', '_') ?? ''}`;
@@ -93,7 +95,7 @@ function keyOf(request: IncomingMessage): string {
   return keyIn(secure) ?? keyIn(plain) ?? '';
 }
 
-/** The origin tells whether the browser speaks TLS, also through a proxy. */
+/** Sets the session cookie. `Origin` shows whether the browser uses TLS, even behind a proxy. */
 function setCookie(request: IncomingMessage, response: ServerResponse, key: string, seconds: number): void {
   const isSecure = request.headers.origin?.startsWith('https:') === true;
   const { plain, secure } = cookieOf(request);

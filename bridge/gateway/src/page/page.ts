@@ -1,6 +1,6 @@
 /**
- * The page of the fleet: its files, its login, live updates, and the few calls of the API that it may make. Everybody may
- * load the files. All else needs a session, and a change must come from the page itself.
+ * Serves the dashboard: its files, its login, live updates, and the few API calls that it may make. The files are
+ * public. Everything else needs a session, and a change must come from the dashboard's own origin.
  */
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -14,7 +14,7 @@ import type { Mount } from '../options.js';
 import { sendUpdates } from './live-updates.js';
 import { Login, requireOwnSite, SHORTEST_TOKEN } from './login.js';
 
-/** By the package's name, because this module also runs from the bundle, in another folder. */
+/** The dashboard's files. They are found through the package name, because this module also runs from the bundle. */
 const FILES = new URL('../dist/web/', pathToFileURL(createRequire(import.meta.url).resolve('@reelhost/gateway/main')));
 const TYPES: Readonly<Record<string, readonly [file: string, type: string]>> = {
   '/': ['index.html', 'text/html'],
@@ -29,7 +29,7 @@ const HEADERS = {
   'Referrer-Policy': 'no-referrer',
   'Cross-Origin-Opener-Policy': 'same-origin',
 };
-/** What the page may do, as method and path of the internal API. */
+/** The changes that the dashboard may make, as methods and paths of the internal API. */
 const ALLOWED =
   /^(?:DELETE \/jobs\/[^/]+|(?:PUT|DELETE) \/runners\/[^/]+\/(?:pause|quarantine)|DELETE \/devices\/[^/]+)$/;
 const READABLE = /^\/page\/api\/jobs(?:\/[^/]+)?$/;

@@ -1,7 +1,4 @@
-/**
- * The routes for paired computers, below `/internal/v1`: who they are, and the end of one. The caller has checked the
- * internal token.
- */
+/** Serves the routes below `/internal/v1` that list and revoke devices. The caller has checked the internal token. */
 
 import type { Context } from '../context.js';
 import type { Machine } from '../core/fleet.js';
@@ -32,7 +29,7 @@ export async function listDevices(parts: DevicesParts & { readonly fleet: FleetW
   });
 }
 
-/** `DELETE /devices/{id}`. The device stays in the list, and its key opens nothing any more. */
+/** `DELETE /devices/{id}`. The device stays in the list, and its key is refused from now on. */
 export async function revokeDevice(parts: DevicesParts, encodedId: string): Promise<HttpAnswer> {
   const id = textOfPath(encodedId);
   if (!(await revoke(parts, id))) throw new HttpError(404, 'device_not_found', 'there is no such device');
@@ -40,7 +37,10 @@ export async function revokeDevice(parts: DevicesParts, encodedId: string): Prom
   return json(200, device === undefined ? {} : deviceView(device, parts.health));
 }
 
-/** Revokes a device: cancels, bye, 4401. Other gateways do the same within seconds. False if it is unknown. */
+/**
+ * Revokes a device: cancels its jobs, sends `bye`, and closes its connection with 4401. Other gateways do the same
+ * within seconds. Returns false if the device is unknown.
+ */
 export async function revoke({ store, clock, jobsInHand }: DevicesParts, id: string): Promise<boolean> {
   const isKnown = await store.devices.revoke(id, clock.now());
   if (isKnown) await jobsInHand.revoke(`device:${id}`);

@@ -136,7 +136,7 @@ describe.each(databases)('%s', (name, prepare) => {
   });
 });
 
-describe('a stranger', () => {
+describe('an unauthenticated client', () => {
   test('gets ten tries a minute', async () => {
     const gateway = await start(openSqlite(undefined));
     const code = await invited(gateway);
@@ -176,7 +176,7 @@ describe('a stranger', () => {
     expect(response.statusCode).toBe(421);
   });
 
-  test('has one share of the tries, however many addresses his network gives him', () => {
+  test('has one limit of tries, however many addresses its network has', () => {
     const tries = new Tries(2, 6);
     const addresses = [
       '10.0.0.1',

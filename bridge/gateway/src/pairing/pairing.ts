@@ -1,6 +1,6 @@
 /**
- * Invitations and the computers that use them. A stranger may send anything to the public route. So the order is: tries,
- * form, name, clock, signature, and only then the database.
+ * Creates invitations, and pairs the devices that redeem them. The pairing route is public, so it checks the rate
+ * limit, the fields, the host name, the clock and the signature before it queries the database.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { SENDER_PAIR_PATH, shellWord } from '@reelhost/daemon/internal';
@@ -17,11 +17,11 @@ import { deviceIdOf, hashOfCode, inGroups, newCode, unknownCode } from './codes.
 import { inviteSender, pairSender } from './senders-api.js';
 import { Tries } from './tries.js';
 
-/** The organisation of those who have only one. */
+/** The organisation that applies if a request names none. */
 const ONLY_ORG = 'default';
 const MAX_BODY_BYTES = 4_096;
 
-/** What this gateway knows of itself. */
+/** This gateway's host names and file store. */
 export interface Self {
   readonly publicHosts: ReadonlySet<string>;
   readonly files: FileStore | undefined;
@@ -29,7 +29,7 @@ export interface Self {
 
 export interface InviteParts extends Context {
   readonly publicUrl: () => string;
-  /** Of the private CA that signed the gateway's certificate, or empty. */
+  /** The fingerprint of the private CA that signed the gateway's certificate, or empty. */
   readonly fingerprint: string;
 }
 
@@ -49,7 +49,7 @@ export async function invite(parts: InviteParts, { body = {} }: HttpRequest): Pr
   return json(201, { code: inGroups(code), joinCode, orgId, expiresAt: time(expiresAt), gateway, command, sender });
 }
 
-/** The public routes. */
+/** Serves the public pairing routes for devices and senders. */
 export class Pairing {
   readonly #tries: Tries;
 
@@ -60,7 +60,7 @@ export class Pairing {
     this.#tries = new Tries(parts.limits.maxPairingTriesPerAddress, parts.limits.maxPairingTries);
   }
 
-  /** Pairs the computer that asks. @throws {HttpError} */
+  /** Pairs the device that sends the request. @throws {HttpError} */
   async answer(request: IncomingMessage, response: ServerResponse): Promise<HttpAnswer> {
     return await this.#counted(PAIR_PATH, request, response, async (read, address) => {
       const answer = await this.#pair(read, request.headers.host ?? '');
@@ -73,7 +73,8 @@ export class Pairing {
   async answerSender(request: IncomingMessage, response: ServerResponse): Promise<HttpAnswer> {
     return await this.#counted(SENDER_PAIR_PATH, request, response, async (read, address) => {
       const answer = await pairSender(this.parts, read);
-      // `join` asks here first with every code, so a runner's code is no failed try.
+      // Return the error instead of throwing, so that it is not counted as a failed try: `join` sends every code here
+      // first.
       if (answer === undefined) return new HttpError(409, 'runner_invitation', 'this code invites a runner').answer;
       if ('name' in answer) this.parts.log('info', 'sender.paired', { ...answer, address });
       return json(200, answer);
@@ -130,7 +131,10 @@ export class Pairing {
     return { deviceId: device.deviceId, orgId, filesAt: await this.#filesAt() };
   }
 
-  /** The hello is checked against the same names, so a wrong one shows now and not later. */
+  /**
+   * Returns the dialled host name, if it is one of this gateway's. Hellos get the same check, so a wrong name already
+   * fails at pairing.
+   */
   #ownName(dialled: string): string {
     const host = URL.canParse(`ws://${dialled}`) ? gatewayHostOf(dialled) : '';
     if (this.self.publicHosts.has(host)) return host;

@@ -1,4 +1,6 @@
-/** The life of a sender: the operator invites, lists and revokes it, and the sender joins through the public route. */
+/**
+ * Serves the routes for senders: the operator invites, lists and revokes them, and they join through the public route.
+ */
 import { randomBytes } from 'node:crypto';
 import { lettersOf } from '@reelhost/daemon/pairing';
 import type { Context } from '../context.js';
@@ -29,7 +31,11 @@ export async function inviteSender(
   throw new HttpError(409, 'sender_exists', `a sender "${name}" has joined already; ${advice}`);
 }
 
-/** The public route. Undefined if the code invites a runner. @throws {HttpError} */
+/**
+ * Looks up a sender's invitation, and redeems it if the body has a `tokenHash`. Returns undefined if the code invites a
+ * runner.
+ * @throws {HttpError}
+ */
 export async function pairSender({ store, clock }: Context, { body = {} }: HttpRequest): Promise<object | undefined> {
   const codeHash = hashOfCode(textOf(body, 'code')) ?? '';
   const tokenHash = body['tokenHash'] === undefined ? undefined : textOf(body, 'tokenHash');

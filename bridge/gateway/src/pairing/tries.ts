@@ -1,6 +1,6 @@
 /**
- * Limits how often strangers may try a code. A try counts until it succeeds. With 32^8 codes and 10 minutes for each,
- * the limits leave a guesser a chance of one in hundreds of millions.
+ * Limits how often unauthenticated clients may try an invitation code. A try counts until it succeeds. With 32^8 codes
+ * that are each valid for 10 minutes, a guesser has a chance of one in hundreds of millions.
  */
 import { ownerOf } from '../http/client-address.js';
 import { HttpError } from '../http/http-answer.js';

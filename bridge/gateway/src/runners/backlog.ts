@@ -1,6 +1,6 @@
 /**
- * The memory that connections fill, all together. Each one has limits of its own, but somebody who knows the pool
- * credential can open any number of them. Strangers count, too.
+ * Limits the memory that all connections use together. Each connection has its own limits, but anyone with the pool
+ * credential can open any number of them. Unauthenticated connections are limited too.
  */
 
 import type { Context } from '../context.js';
@@ -10,17 +10,20 @@ const LOOK_EVERY_MS = 1_000;
 /** The code for "try again later". Runners back off when they get it, and keep their results. */
 export const TRY_LATER = 1013;
 
-/** Looks once a second, until the clock stops. */
+/**
+ * Closes the connections with the largest backlogs while a total is over its limit. Repeats once a second until the
+ * clock stops.
+ */
 export function boundMemory(
   connections: ReadonlySet<Connection>,
   parts: Pick<Context, 'clock' | 'limits' | 'log'>,
 ): void {
   const { clock, limits, log } = parts;
-  // Nearly all are idle: nothing has come in after their last message, so they have not even asked for an answer to a
-  // ping. There are thousands of them, so nothing more is read of them.
+  // Skip the idle connections, of which there may be thousands. They have received nothing since their last message,
+  // not even a ping that needs an answer.
   const busy = [...connections].filter(({ backlogBytes }) => backlogBytes > 0);
   for (const connection of busy) connection.cutIfSlow();
-  // Strangers have their own bound. No runner ends because of them.
+  // Unauthenticated connections have their own limit, so that they cannot get a runner disconnected.
   for (const [group, most] of [
     [busy.filter(({ welcomed }) => welcomed === undefined), limits.maxStrangerBytesInAll],
     [busy.filter(({ welcomed }) => welcomed !== undefined), limits.maxBacklogBytesInAll],

@@ -1,46 +1,54 @@
 /**
- * The wire to one runner. The gateway uses nothing else of its socket, so a program around the gateway can watch the
- * messages or break the wire without touching the gateway's state.
+ * Defines the transport to one runner. The gateway sends and receives only through a `Channel`, so an embedding program
+ * can observe the messages or break the connection without touching the gateway's state.
  */
 import type { Socket } from 'node:net';
 import type { WebSocket } from 'ws';
 
-/** What the gateway hears from a wire. */
+/** Receives a channel's events. */
 export interface ChannelListener {
   frame(data: Buffer, isBinary: boolean): void;
   /** The runner has read everything before the ping with this mark. */
   pong?(mark: number): void;
-  /** The wire is over. Nothing follows. */
+  /** The channel has closed. No further event follows. */
   closed(code: number, reason: string): void;
 }
 
-/** A wire to a runner. */
+/** The transport to one runner. */
 export interface Channel {
-  /** Bytes that were sent here and have not left yet. */
+  /** The number of bytes that are buffered for sending. */
   readonly unsentBytes: number;
-  /** All bytes that came in here, also those of a message that is not complete. */
+  /** The number of bytes received so far, including those of an incomplete message. */
   readonly receivedBytes: number;
   /** Begins to deliver frames. Called once. */
   listen(listener: ChannelListener): void;
   send(text: string): void;
-  /** Sends a WebSocket ping behind all messages so far. A wire without it gets large requests unpaced. */
+  /**
+   * Sends a WebSocket ping after all earlier messages. If a channel lacks this method, large requests are not paced.
+   */
   ping?(mark: number): void;
   close(code: number, reason: string): void;
-  /** Ends the wire without a close frame. */
+  /** Terminates the connection without a close frame. */
   cut(): void;
-  /** Stops reading: the runner's own buffers fill. */
+  /** Stops reading, which applies backpressure to the runner. */
   pause(): void;
   resume(): void;
 }
 
 const meters = new WeakMap<WebSocket, Pick<Socket, 'bytesRead'>>();
 
-/** Names the socket of the upgrade request. ws reports only whole messages, but partial ones take memory too. */
+/**
+ * Counts a WebSocket's bytes at its underlying socket. ws reports only whole messages, but partial ones take memory
+ * too.
+ */
 export function meterBy(webSocket: WebSocket, socket: Socket): void {
   meters.set(webSocket, socket);
 }
 
-/** What a WebSocket has received. Without {@link meterBy}: its whole messages since the first call. */
+/**
+ * Returns how many bytes a WebSocket has received. Without {@link meterBy}, only whole messages since the first call
+ * count.
+ */
 export function bytesReceived(socket: WebSocket): number {
   const known = meters.get(socket);
   if (known !== undefined) return known.bytesRead;
@@ -52,7 +60,9 @@ export function bytesReceived(socket: WebSocket): number {
   return 0;
 }
 
-/** Where a socket keeps its listener. One function for all sockets then hears them: a gateway has thousands. */
+/**
+ * The key under which a socket keeps its listener, so that thousands of sockets can share the same handler functions.
+ */
 const LISTENER = Symbol('listener');
 
 type Heard = WebSocket & { [LISTENER]?: ChannelListener };
@@ -69,12 +79,14 @@ function onClose(this: Heard, code: number, reason: Buffer): void {
   this[LISTENER]?.closed(code, reason.toString());
 }
 
-/** The receiver closes with 1009 by itself when a message is too large. Other errors end in a close, too. */
+/**
+ * Ignores a socket's errors, because each is followed by a close. ws itself closes with 1009 if a message is too large.
+ */
 function onError(): void {
   // Without a listener an error would end the process.
 }
 
-/** The wire over a WebSocket. */
+/** Implements `Channel` over a WebSocket. */
 export class SocketChannel implements Channel {
   constructor(private readonly socket: Heard) {
     socket.on('error', onError);

@@ -1,10 +1,9 @@
 /**
- * One runner's connection: opened → hello → welcomed → over. Frames are handled one after the other, so everything that
- * a runner said before a heartbeat is committed when the heartbeat gets its answer. Before the welcome, the hello is the
- * only allowed frame.
+ * Manages one runner's connection: opened → hello → welcomed → over. Frames are handled in order, so that the answer to
+ * a heartbeat can acknowledge the messages before it. Before the welcome, the hello is the only allowed frame.
  *
- * This file decides about frames, order and silence. `greeting.ts` decides about hellos, `conversation.ts` about
- * everything later.
+ * This file handles frames, their order and timeouts. `greeting.ts` handles hellos, and `conversation.ts` later
+ * messages.
  */
 import { randomUUID } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
@@ -17,19 +16,19 @@ import { type Draft, type Interrupted, Outbox, requestOf } from './outbox.js';
 import { type Held, RunnerSlots, type Welcomed } from './runner-slots.js';
 import type { Speaker } from './silence.js';
 
-/** What was read from a runner. */
+/** The result of parsing a runner's message. */
 export type FromRunner = Inbound<'runnerToGateway'>;
 
 /**
- * Who decides about the messages of all connections. `greet` and `hear` resolve when the message has had its effect.
- * `hear` returns nothing if it has had it at once.
+ * The handlers that all connections share. `greet` handles the hello, and `hear` each later message. Both resolve when
+ * the message has been processed, and `hear` returns undefined if it did that synchronously.
  */
 export interface Listeners {
   readonly greet: (connection: Connection, hello: FromRunner, text: string) => Promise<void>;
   readonly welcomed: (connection: Connection) => void;
   readonly hear: (connection: Connection, text: Buffer) => Promise<void> | undefined;
   readonly closed: (connection: Connection, code: number) => void;
-  /** Its socket has ended, too. */
+  /** Called when the connection is over and its socket has closed too. */
   readonly gone: (connection: Connection) => void;
 }
 
@@ -41,61 +40,64 @@ export interface Surroundings {
   readonly log: EventLog;
 }
 
-/** What is known of a peer before its welcome, and forgotten then. */
+/** A client that has not been welcomed yet. This state is dropped at the welcome. */
 export interface Stranger {
-  /** Hostname that it dialled. */
+  /** The host name that the client dialled. */
   readonly host: string;
-  /** Called once it has proven who it is. */
+  /** Called once the client has authenticated. */
   readonly known: () => void;
 }
 
-/** Frames that wait for their turn. At the first number the gateway stops reading, at the second it goes on. */
+/** The gateway stops reading when `MANY_FRAMES` frames are queued, and resumes at `FEW_FRAMES`. */
 const [MANY_FRAMES, FEW_FRAMES] = [64, 16];
 /** If a peer does not answer the close frame, its socket is cut. */
 const CLOSE_WITHIN_MS = 5_000;
-/** No event tells that a large answer has begun to arrive, so waiting requests are looked at this often. */
+/** How often waiting requests are checked, because no event signals that a large answer has begun to arrive. */
 const FLUSH_EVERY_MS = 1_000;
 
 export type { Draft, Held, Welcomed };
 
-/** Thousands of idle runners share these. */
+/** Shared initial values, which save memory with thousands of idle runners. */
 const NOTHING: Promise<void> = Promise.resolve();
 const NO_ENDS: readonly string[] = [];
 
 export class Connection extends RunnerSlots implements ChannelListener, Speaker {
   #isPauseAnnounced = false;
-  /** Ends when all heartbeats so far have their answer. */
+  /** Resolves when all heartbeats so far have been answered. */
   answers = NOTHING;
   lateAnswers = 0;
   /** Messages about jobs that wait for the database. */
   readonly late: Buffer[] = [];
-  /** Jobs that ended with one of them. */
+  /** The ids of the jobs whose `complete` or `fail` is in `late`. */
   lateEnds = NO_ENDS;
-  /** Ends when all of them have had their effect. */
+  /** Resolves when all messages in `late` have been processed. */
   reports = NOTHING;
   #phase: 'awaitingHello' | 'greeting' | 'welcomed' | 'over' = 'awaitingHello';
   /**
-   * Frames that wait for their turn, the first one while it is handled. They wait as text, because their objects may take
+   * The queued frames, including the one that is being handled. They are kept as text, because parsed objects may take
    * twenty times the memory.
    */
   #waiting: Buffer[] | undefined;
   #isHandling = false;
   #hasSocket = true;
   #handled = 0;
-  /** The wire is over, but not all that came before has had its effect. */
+  /** The channel's close code, once it has closed. Earlier messages may still be unprocessed then. */
   #closedWith: number | undefined;
-  /** Text that waits for its turn or for the database. */
+  /** The size of the messages that are queued or wait for the database. */
   #waitingBytes = 0;
   #isUnread = false;
-  /** What had come in when the latest frame was complete. */
+  /** The channel's byte count at the end of the latest complete frame. */
   #receivedBytes = 0;
   #lastSeenAt: number;
-  /** Made for the first job. */
+  /** Created when the first request is sent. */
   #outbox: Outbox | undefined;
   #finalBusyMs = 0;
   /** When the runner last learned that all its leases are fresh. */
   #renewedAt = Number.NEGATIVE_INFINITY;
-  /** The number of the first frame after the latest receipt. Earlier ones may be heartbeats, whose answers go first. */
+  /**
+   * The number of the first frame after the latest pong. Earlier frames may be heartbeats, whose answers must be sent
+   * before the next large request.
+   */
   #frameAfterReceipt = 0;
   #isFlushPlanned = false;
   readonly openedAt: number;
@@ -119,7 +121,10 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
     this.#outbox?.withdraw(jobId);
   }
 
-  /** An offer behind one that has lapsed on the line would lapse too, and so on without end. */
+  /**
+   * The free slots. There are none while an expired offer is still in transit, because each offer behind it would
+   * expire too.
+   */
   override get freeSlots(): number {
     const jobId = this.#outbox?.crossingOffer;
     return jobId === undefined || this.held.has(jobId) ? super.freeSlots : 0;
@@ -134,12 +139,14 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
     return this.#phase === 'over';
   }
 
-  /** Memory that the runner fills: the text that waits here, and the frame that is not complete yet. */
+  /** The memory that the runner's input occupies: its unprocessed messages and the incomplete frame. */
   get backlogBytes(): number {
     return this.#waitingBytes + this.channel.receivedBytes - this.#receivedBytes;
   }
 
-  /** A text waits from now on, until {@link letGo}. With too much of it the gateway stops reading this runner. */
+  /**
+   * Adds a message to the backlog until {@link letGo}, and stops reading from the runner if the backlog is too large.
+   */
   keep(bytes: number): void {
     this.#waitingBytes += bytes;
     const isLittle = this.#frames < MANY_FRAMES && this.#waitingBytes < this.around.limits.maxBacklogBytes;
@@ -154,12 +161,12 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
     const isMuch = this.#frames > FEW_FRAMES || this.#waitingBytes > this.around.limits.maxBacklogBytes / 2;
     if (!this.#isUnread || isMuch) return;
     this.#isUnread = false;
-    // Nobody is silent while we do not listen.
+    // Restart the silence timeout, because the gateway was not reading.
     this.#lastSeenAt = this.around.clock.now();
     this.channel.resume();
   }
 
-  /** The hello was accepted. From now on silence ends the connection. */
+  /** Marks the hello as accepted, and starts the silence timeout. */
   welcome(welcomed: Welcomed): void {
     this.welcomed = welcomed;
     this.#phase = 'welcomed';
@@ -201,7 +208,7 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
     this.#flush();
   }
 
-  /** The runner has answered this op, or without `opId` the offer. */
+  /** Records that the runner has answered this op, or the job's offer if `opId` is absent. */
   requestAnswered({ hold, token }: Held, opId?: string): void {
     this.#outbox?.answered(hold.jobId, opId, token === undefined);
     this.#flush();
@@ -250,7 +257,10 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
     this.send({ type: 'heartbeat', payload: { serverTime, leases: [] } });
   }
 
-  /** Ends the connection if too much waits for a runner that does not read: our messages, and answers to its pings. */
+  /**
+   * Terminates the connection if the runner does not read: too many bytes of messages and pongs are unsent, or a large
+   * request is stuck.
+   */
   cutIfSlow(): void {
     const { unsentBytes } = this.channel;
     const isStuck = !this.#isUnread && this.#outbox?.isStuck === true;
@@ -259,7 +269,7 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
     this.channel.cut();
   }
 
-  /** Closes the connection after all that was sent. Says goodbye first when `bye` is given. */
+  /** Closes the connection after the messages already sent. With `bye`, it first sends a `bye` with that reason. */
   close(code: number, reason: string, bye?: string): void {
     if (this.isOver) return;
     if (bye !== undefined) this.send({ type: 'bye', payload: { reason: bye } });
@@ -279,7 +289,7 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
     this.#outbox?.interrupt(this.#lastSeenAt);
     this.#finalBusyMs = this.busyMs;
     this.#outbox = undefined;
-    // Its runner has what it has sent, and sends it again.
+    // Drop the unprocessed messages. The runner keeps unacknowledged reports, and sends them again.
     this.#waiting = undefined;
     this.late.length = 0;
     this.letGo(this.#waitingBytes);
@@ -287,7 +297,7 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
     if (!this.#hasSocket) this.around.listeners.gone(this);
   }
 
-  /** This may come before or after the end of the conversation. */
+  /** Records that the socket has closed, which may happen before or after the connection is over. */
   socketEnded(): void {
     this.#hasSocket = false;
     if (this.isOver) this.around.listeners.gone(this);
@@ -318,7 +328,7 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
     if (!this.#isHandling) {
       this.#isHandling = true;
       const effect = this.#effectOf(data);
-      // Most frames of a runner come alone and have their effect at once. They need no turn.
+      // Most frames arrive alone and are handled synchronously, so they skip the queue.
       if (effect === undefined && this.#handled % FEW_FRAMES !== 0) {
         this.#rest();
         return;
@@ -331,12 +341,12 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
     this.keep(data.length);
   }
 
-  /** Handles what waits behind the first frame, whose effect is under way. The first one waits, too, until it is over. */
+  /** Awaits the first frame's handler, and then handles the queued frames. A frame stays queued until it is handled. */
   async #handleRest(first: Promise<void> | undefined): Promise<void> {
     let effect = first;
     do {
       if (effect !== undefined) await effect;
-      // Frames that need no database would take whole seconds of everybody's time, as fast as a runner can send them.
+      // Yield regularly, or a flood of frames that need no database could block the event loop for seconds.
       if (this.#handled % FEW_FRAMES === 0) await setImmediate();
       this.letGo(this.#waiting?.shift()?.length ?? 0);
       effect = this.#effectOf(this.#waiting?.[0]);
@@ -352,12 +362,15 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
     this.#endIfDone();
   }
 
-  /** A runner may leave after its last message. The connection is over when the ends of its jobs are written down. */
+  /**
+   * Ends a connection whose channel has closed, once its frames are handled and the ends of its jobs are stored. A
+   * runner may disconnect right after its last message.
+   */
   #endIfDone(): void {
     if (this.#closedWith !== undefined && !this.#isHandling && this.lateEnds.length === 0) this.#over(this.#closedWith);
   }
 
-  /** Keeps no frame while its effect is awaited. */
+  /** Passes a frame to its handler. This is not `async`, so that the frame is not retained while the handler runs. */
   #effectOf(text: Buffer | undefined): Promise<void> | undefined {
     if (text === undefined) return undefined;
     this.#handled += 1;

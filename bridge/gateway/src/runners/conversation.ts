@@ -1,7 +1,7 @@
 /**
- * The messages of a welcomed runner. Messages about itself (heartbeat, ready, drain, bye) are believed. Messages about a
- * job are fenced first: a stale epoch, an invalid token or another runner's job changes nothing, and the sender is told
- * to stop (Fencing). The database has the last word, under the guard of every write.
+ * Handles the messages of a welcomed runner. Messages about the runner itself (heartbeat, ready, drain, bye) are
+ * trusted. Messages about a job are fenced first: with a stale epoch, an invalid token or another runner's job they
+ * change nothing, and the runner is told to stop (Fencing). The guard of each database write makes the final decision.
  */
 import { safeLine } from '@reelhost/daemon/log-output';
 import { CLOSE_CODES, type RunnerMessage, readInbound } from '@reelhost/reelbolt-protocol';
@@ -30,14 +30,14 @@ type Heartbeat = Extract<RunnerMessage, { readonly type: 'heartbeat' }>['payload
 /** A message about a job. All of them carry the epoch and the token. */
 type Fenced = Extract<RunnerMessage, { readonly payload: { readonly jobToken: string } }>;
 
-/** A runner may list a few jobs more than it has slots: ended ones whose end it does not know yet. */
+/** How many more jobs than slots a runner may list, because it may not know yet that some have ended. */
 export const SPARE_JOBS = 100;
 
-/** Characters that are kept of what a runner says at the end of a job. */
+/** The maximum stored length of the result, and of the metrics, that a runner reports for a job. */
 const LONGEST_CLAIM = 65_536;
 const LONGEST_REASON = 4_096;
 
-/** Messages about jobs that wait for the database, and as many heartbeats. Beyond them the gateway does not read on. */
+/** The gateway pauses a runner's messages when this many job messages, or heartbeats, wait for the database. */
 const MOST_LATE = 64;
 
 interface ConversationParts extends Context {
@@ -55,7 +55,7 @@ interface ConversationParts extends Context {
 export class Conversation {
   constructor(private readonly parts: ConversationParts) {}
 
-  /** Handles one message. Returns nothing if that is done, otherwise a promise that resolves when it is committed. */
+  /** Handles one message. Returns undefined if it was handled synchronously, and otherwise a promise to await. */
   hear(connection: Connection, text: Buffer): Promise<void> | undefined {
     const inbound = readInbound(text, 'runnerToGateway');
     if (inbound.kind === 'ignored') return undefined;
@@ -106,17 +106,18 @@ export class Conversation {
       return;
     }
     this.parts.log('warn', 'message.refused', { connection: connection.id, type, detail });
-    // Without epoch and token nobody can tell whose job this is, so the message is refused like a stale one.
+    // A message without its epoch or token cannot be fenced, so it is refused like a stale one.
     const lacksFence = field === 'leaseEpoch' || field === 'jobToken';
     if (lacksFence && jobId !== undefined) this.parts.jobsInHand.sendCancel(connection, jobId, 'lease_lost');
   }
 
   /**
-   * A heartbeat answer is a receipt: the runner forgets what it sent before. So everything before it is committed by now,
-   * and the answer waits until the leases are, too. Each heartbeat gets its answer, in order.
+   * Answers a heartbeat, in order, once its leases are renewed. The answer acknowledges the runner's earlier messages,
+   * which the runner then forgets.
    *
-   * While the database is away, ends of jobs wait. A runner that lists them (`ended`) gets its answer and is told to keep
-   * them. Others wait for their answer, and lose their other jobs when that takes too long.
+   * During a database outage, a job's `complete` or `fail` waits. A runner that lists such jobs in `ended` is answered
+   * anyway, and told to keep their messages. Other runners wait for the answer, and lose their other jobs if that takes
+   * too long.
    */
   #heartbeat(connection: Connection, beat: Heartbeat): Promise<void> | undefined {
     const { clock, renewals } = this.parts;
@@ -150,7 +151,7 @@ export class Conversation {
     return connection.lateAnswers < MOST_LATE ? undefined : connection.answers;
   }
 
-  /** Notes the free slots. The runner does not count offers that are still on their way. */
+  /** Records the runner's free slots, minus the unanswered offers, which the runner has not counted yet. */
   #declare(connection: Connection, freeSlots: number): void {
     const before = connection.freeSlots;
     let offered = 0;
@@ -173,14 +174,14 @@ export class Conversation {
         if (isProgress) return;
       }
     }
-    // Returned and not awaited, so that the text and its objects go.
+    // Return the promise without awaiting it, so that the parsed message can be garbage-collected.
     return this.#later(connection, text, message.type === 'complete' || message.type === 'fail' ? message.jobId : '');
   }
 
   /**
-   * Messages about jobs take effect in their order. While the database is away they wait, and heartbeats overtake them,
-   * so that the runner's other jobs go on. `endOf` names a job that ends with the message. Nothing here keeps the text
-   * but `late`, which ends with the connection.
+   * Queues a job message until the database is available. Job messages keep their order, but heartbeats overtake them,
+   * so that the runner's other jobs continue. `endOf` is the id of the job that the message ends, or empty. Only
+   * `connection.late` retains the text, so it is freed when the connection ends.
    */
   #later(connection: Connection, text: Buffer, endOf: string): Promise<void> {
     const { availability, log } = this.parts;
@@ -224,7 +225,7 @@ export class Conversation {
     }
   }
 
-  /** Returns false if the database does not know this runner as the holder any more. */
+  /** Applies a job message. Returns false if the runner no longer holds the job according to the database. */
   async #obey(connection: Connection, held: Held, message: Fenced): Promise<boolean> {
     const { store, clock, ops, jobsInHand, health, watch } = this.parts;
     switch (message.type) {
@@ -270,7 +271,7 @@ export class Conversation {
         const { event, ending } = endOf(message);
         const moved: Moved | undefined = await store.jobs.settle(held.hold, event, clock.now(), ending);
         if (moved !== undefined) jobsInHand.left([moved]);
-        // A runner that ends a job before it accepts the job is not believed, but it keeps the offer.
+        // Ignore a `complete` or `fail` for a job that the runner has not accepted, and leave its offer open.
         return moved !== undefined || (held.state === 'offered' && connection.held.get(message.jobId) === held);
       }
     }
@@ -285,7 +286,7 @@ export class Conversation {
     jobsInHand.left(expired);
     log('info', 'message.fenced', { jobId, type, why: flaw ?? `the job is ${job?.state ?? 'unknown'}` });
     if (flaw === undefined) jobsInHand.lose(connection, jobId);
-    // The sender has stopped this job. Another cancel would only bring the same answer.
+    // The runner has already stopped this job, so another cancel would only bring the same answer.
     if (type === 'complete' && payload.outcome === 'cancelled') return;
     // After the end of a job its holder's messages are discarded, because complete and fail may arrive twice.
     const isOver = job !== undefined && isTerminal(job.state) && job.leaseEpoch === payload.leaseEpoch;
@@ -293,14 +294,17 @@ export class Conversation {
   }
 }
 
-/** What a runner says about its job is for people only. It stays in the database for months. */
+/** Serializes a runner's result or metrics, and omits oversized ones, because they stay in the database for months. */
 function claimText(claim: object | undefined): string | undefined {
   const text = JSON.stringify(claim);
   if (text === undefined || text.length <= LONGEST_CLAIM) return text;
   return JSON.stringify({ omitted: `it had ${text.length} characters, and ${LONGEST_CLAIM} are kept` });
 }
 
-/** How a job ends by the words of its runner. Class `platform` is never believed (Error and failure classes). */
+/**
+ * Maps a runner's `complete` or `fail` to a job event. A runner's failure is never stored with the class `platform`
+ * (Error and failure classes).
+ */
 function endOf(message: Extract<Fenced, { type: 'complete' | 'fail' }>): {
   event: JobEvent;
   ending: Ending;
@@ -310,7 +314,7 @@ function endOf(message: Extract<Fenced, { type: 'complete' | 'fail' }>): {
     const ending = { result: claimText(result), metrics: claimText(metrics) };
     if (outcome === 'cancelled') return { event: 'completedCancelled', ending };
     if (outcome === 'succeeded') return { event: 'completedSucceeded', ending };
-    // A later version may know more outcomes. None of them is a success here.
+    // An unknown outcome, which a later version may send, counts as a failure.
     const failure = JSON.stringify({
       class: 'runner',
       code: 'unknown_outcome',
@@ -326,7 +330,7 @@ function endOf(message: Extract<Fenced, { type: 'complete' | 'fail' }>): {
     class: reason,
     claimedClass: claimed,
     code,
-    // It goes into the database and to people. A runner may name the URL of a file that it could not fetch.
+    // Redact the message before it is stored and shown, because it may contain the URL of a file.
     message: short(redacted(text), LONGEST_REASON),
     retryable: retryable && !isInput,
   });

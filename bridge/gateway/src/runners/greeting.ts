@@ -1,6 +1,7 @@
 /**
- * Checks a hello: shape → version → credential → dial rate → welcome. Each refusal has its close code from the document.
- * The peer gets a general reason, the log the exact one. A new connection of the same runner replaces the old one.
+ * Performs the handshake: checks a hello's version, shape, credential and dial rate, and then sends the welcome. Each
+ * refusal uses the specification's close code. The client gets a general reason, and the log gets the exact one. A
+ * runner's new connection replaces its old one.
  */
 import {
   type Capabilities,
@@ -32,7 +33,10 @@ const MINUTE_MS = 60_000;
 /** A runner offers at most this many slots. */
 const MOST_SLOTS = 1_000;
 const MOST_OFFERS = 256;
-/** Who looks at the fleet reads the capabilities of thousands of runners. Usual ones have up to 10,000 characters. */
+/**
+ * The maximum length of a runner's capabilities as JSON, because the fleet view reads those of thousands of runners.
+ * Typical ones have up to 10,000 characters.
+ */
 const LONGEST_CAPABILITIES = 32_768;
 
 interface GreeterParts extends Context {
@@ -42,11 +46,11 @@ interface GreeterParts extends Context {
   readonly pool: PoolCredentials;
 }
 
-/** Greets the runners of one gateway. */
+/** Performs the handshakes of one gateway. */
 export class Greeter {
-  /** Computers of one kind offer the same, so they share it. */
+  /** Capabilities by their JSON text, so that identical runners share one object. */
   readonly #offers = new Map<string, Capabilities>();
-  /** Times of the proven hellos of the last minute. */
+  /** The times of the last minute's authenticated hellos, by runner key. */
   readonly #dials = new Map<string, number[]>();
 
   constructor(
@@ -66,7 +70,7 @@ export class Greeter {
       return;
     }
     if (frame.kind !== 'message' || frame.message.type !== 'hello') {
-      // A signature of another form is a wrong signature.
+      // A malformed signature is refused like a wrong one.
       const isForged = frame.kind === 'malformed' && frame.field === 'auth.sig';
       const code = isForged ? CLOSE_CODES.unauthenticated : (frame.kind === 'malformed' && frame.closeCode) || 4400;
       connection.close(code, isForged ? 'unauthenticated' : 'the first message must be a well-formed hello');
@@ -105,7 +109,7 @@ export class Greeter {
       return;
     }
     const { identity } = verdict;
-    // Only proven names count. Otherwise a stranger could lock out a runner by dialling in its name.
+    // Count only authenticated hellos, or anyone could lock out a runner by dialling in its name.
     if (this.#tooOften(identity.key)) {
       connection.close(CLOSE_CODES.rateLimited, 'rate limited');
       return;
@@ -114,7 +118,7 @@ export class Greeter {
       log('warn', 'runner.shared_key', { runnerId: identity.runnerId });
       await store.links.noteSharedKey(identity.key, clock.now());
     }
-    // Read before the age check: that catches a stall up to here, and the write catches a later one.
+    // Read the number before the age check below, which catches a stall up to here. The write catches a later one.
     const replaces = await store.links.latest(identity.key);
     if (clock.now() - connection.openedAt > limits.helloWithinMs) {
       // This process was stalled. The runner has gone on elsewhere, and this old hello would displace it there.
@@ -154,9 +158,10 @@ export class Greeter {
   }
 
   /**
-   * A gateway that stalls within a write keeps SQLite locked, so its runners could not resume anywhere before their
-   * leases end. This welcome only reads. The connection gets no number, no job and no op: it serves for heartbeats until
-   * the lock is gone, and then the runner must dial again. Returns false if there is nothing to save.
+   * Welcomes a runner without writing to the database. A gateway that stalls during a write keeps SQLite locked, so its
+   * runners could otherwise not resume anywhere before their leases expire. The connection gets no number, no new job
+   * and no op. It serves only heartbeats until the lock is released, and then the runner must reconnect. Returns
+   * whether the runner was welcomed, which needs a job whose lease can be saved.
    */
   async #admitWhileLocked(connection: Connection, { auth, capabilities, running = [] }: Hello): Promise<boolean> {
     const { store, clock, limits, log, availability } = this.parts;
@@ -173,7 +178,7 @@ export class Greeter {
     const kept = jobs
       .filter((job, at): job is Job => job?.runnerKey === identity.key && job.leaseEpoch === running[at]?.leaseEpoch)
       .filter((job) => job.finishedAt === null && job.cancelReason === null);
-    // The dial of a pool worker was counted before its first write.
+    // A pool worker's hello was already counted by `#admit`, before the write that failed.
     if (kept.length === 0 || connection.isOver || (auth.kind !== 'pool' && this.#tooOften(identity.key))) return false;
     connection.isPaused = true;
     connection.welcome({ identity, capabilities, link: 0, since: now, poolCredential: undefined, isOutdated: false });
@@ -219,7 +224,7 @@ export class Greeter {
         maxInlineBytes: MAX_PAYLOAD_BYTES,
         gatewayInstance: this.parts.store.instance,
         software: GATEWAY_SOFTWARE,
-        // Hosts of 0.3.0 tell this gateway from ReelBolt's by the milliseconds.
+        // Keep the milliseconds, by which hosts of 0.3.0 distinguish this gateway from ReelBolt's.
         serverTime: new Date(clock.now()).toISOString(),
         resumed: kept.map((job) => ({ jobId: job.id, leaseEpoch: job.leaseEpoch })),
         ...(limits.minAgentVersion === undefined ? {} : { minAgentVersion: limits.minAgentVersion }),
@@ -245,7 +250,10 @@ export class Greeter {
   }
 }
 
-/** Reads the version even if the rest is malformed: another version may have another hello. */
+/**
+ * Returns false only for a hello of another major version. The rest of the hello is not validated, because another
+ * version may have another format.
+ */
 function speaksOurVersion(text: string): boolean {
   try {
     const { type, payload }: { type?: unknown; payload?: unknown } = JSON.parse(text);
@@ -257,7 +265,7 @@ function speaksOurVersion(text: string): boolean {
   }
 }
 
-/** What is wrong with a hello whose form is right. */
+/** Returns why a well-formed hello is invalid, or undefined if it is valid. */
 function flawOf({ auth, capabilities, running = [] }: Hello): string | undefined {
   const { container, jobTypes, runtimeImageDigest, slots } = capabilities;
   // Without a container runtime no runner can do workspace sessions (Capabilities, rules).

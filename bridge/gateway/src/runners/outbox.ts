@@ -1,16 +1,21 @@
 /**
- * The large requests to one runner. The runner sees no renewal of its leases while one crosses the line, so a large
- * request starts only when its heartbeats have been answered, and the last of them is recent.
+ * Paces the large requests to one runner. The runner receives no lease renewal while such a request is in transit, so
+ * the request starts only when all heartbeats have been answered and the last one is recent.
  */
 import { type GatewayDraft, RawJson } from '@reelhost/reelbolt-protocol';
 import { LARGE_MESSAGE_BYTES, SendQueue } from '@reelhost/reelbolt-protocol/internal';
 import type { Context } from '../context.js';
 
-/** The greatest age of the last heartbeat, in heartbeat intervals. An overdue one is stuck behind a large answer. */
+/**
+ * The maximum age of the last heartbeat, in heartbeat intervals. An overdue heartbeat is stuck behind a large answer.
+ */
 const MAX_BEAT_AGE = { usual: 1.1, beforeLongRequest: 0.3 };
-/** A request is long if it should take more than this many heartbeat intervals. */
+/** A request is long if it is expected to take more than this many heartbeat intervals. */
 const LONG_REQUEST = 2 / 3;
-/** A request may take one lease, and its receipt may wait another behind a large answer. */
+/**
+ * How many lease durations a request may stay unacknowledged: one for its transfer, and one for an acknowledgement that
+ * waits behind a large answer.
+ */
 const RECEIPT_WITHIN_LEASES = 2;
 
 /** A message before it gets its id. */
@@ -20,19 +25,19 @@ export type Draft = GatewayDraft extends infer One
     : never
   : never;
 
-/** The request was on the line for `lostMs` in vain. Called at most once. */
+/** Receives the time spent on a request whose transfer was interrupted. Called at most once. */
 export type Interrupted = (lostMs: number) => void;
 
 export interface Request {
   readonly job: string;
   readonly opId: string | undefined;
   readonly bytes: number;
-  /** It becomes text only in its turn, so waiting arguments are in memory once. */
+  /** The message is serialized only when it is sent, so that its arguments are not in memory twice while it waits. */
   readonly draft: Draft;
   interrupted: Interrupted | undefined;
 }
 
-/** Undefined for the types of message that are always small. */
+/** Wraps an `assign` or `op.request` for the outbox. Returns undefined for the other types, which are always small. */
 export function requestOf(draft: Draft, interrupted?: Interrupted): Request | undefined {
   if (draft.type !== 'op.request' && draft.type !== 'assign') return undefined;
   const [opId, body] =
@@ -51,14 +56,14 @@ export class Outbox {
     private readonly write: (request: Request, mark?: number) => void,
   ) {}
 
-  /** Whether the runner has left a request unread for longer than a slow line explains. */
+  /** Whether the runner has left a request unread for longer than a slow link could explain. */
   get isStuck(): boolean {
     const { clock, limits } = this.around;
     const { crossing } = this.#queue;
     return crossing !== undefined && clock.now() > crossing.since + RECEIPT_WITHIN_LEASES * limits.leaseMs;
   }
 
-  /** The job whose `assign` is on the line. */
+  /** The id of the job whose `assign` is in transit. */
   get crossingOffer(): string | undefined {
     const request = this.#queue.crossing?.message;
     return request?.draft.type === 'assign' ? request.job : undefined;
@@ -74,21 +79,21 @@ export class Outbox {
     return this.#busyMs + (isBusy ? this.around.clock.now() - this.#countedAt : 0);
   }
 
-  /** Call it before a request enters or leaves the queue. */
+  /** Updates the busy time. Call this before a request enters or leaves the queue. */
   #countTime(): void {
     this.#busyMs = this.busyMs;
     this.#countedAt = this.around.clock.now();
   }
 
-  /** Returns false if the request need not wait, and the caller writes it. */
+  /** Queues a request that must wait. Returns false if the caller should write it now. */
   defer(request: Request): boolean {
     this.#countTime();
     return this.#queue.defer(request);
   }
 
   /**
-   * Writes what may leave. `renewedAt` is the time of the last answer to a heartbeat, and `arrivingBytes` is what has come
-   * of the runner's next message.
+   * Writes the requests that may start. `renewedAt` is when a heartbeat was last answered, and `arrivingBytes` is how
+   * much of the runner's next message has arrived.
    */
   flush(renewedAt: number, arrivingBytes: number): void {
     const now = this.around.clock.now();
@@ -106,7 +111,10 @@ export class Outbox {
     return this.#queue.acknowledge(mark, this.around.clock.now());
   }
 
-  /** The runner has answered a request. That is a receipt too, unless an earlier connection may have carried it. */
+  /**
+   * Records the answer to a request. The answer also acknowledges the request's transfer, unless the job was resumed,
+   * because an earlier connection may then have carried the request.
+   */
   answered(jobId: string, opId: string | undefined, isResumed: boolean): void {
     const isIt = (request: Request): boolean => request.job === jobId && request.opId === opId;
     this.#countTime();
@@ -121,12 +129,13 @@ export class Outbox {
   }
 
   /**
-   * The request on the line has come too late, because its connection or its offer has ended. The time after the runner's
-   * last message does not count, because a receipt may be lost.
+   * Reports the time lost on the request in transit when its connection or offer ends. The time after the runner's last
+   * message does not count, because an acknowledgement may have been lost.
    */
   interrupt(lastSeenAt: number): void {
     const { crossing } = this.#queue;
-    // A runner that held on for so long has read the renewals behind the request, and only its pong is missing.
+    // A runner that is still connected when the outbox is stuck has read the renewals behind the request, and only its
+    // pong is missing.
     if (crossing === undefined || lastSeenAt <= crossing.since || this.isStuck) return;
     crossing.message.interrupted?.(Math.min(lastSeenAt - crossing.since, this.around.limits.leaseMs));
     crossing.message.interrupted = undefined;

@@ -1,41 +1,44 @@
-/** The jobs that a connected runner holds, and how many more it may get. `connection.ts` adds the wire. */
+/** Tracks the jobs that a connected runner holds, and how many more it may get. `connection.ts` adds the transport. */
 import type { Capabilities } from '@reelhost/reelbolt-protocol';
 import type { Drain } from '../core/causes.js';
 import type { RunnerIdentity } from '../core/routing.js';
 import type { Hold } from '../store/rows.js';
 
-/** A welcomed runner. `link` is the number of this connection among all of that runner. */
+/** A welcomed runner. `link` is this connection's number, which rises with each connection of the runner. */
 export interface Welcomed {
   readonly identity: RunnerIdentity;
   readonly capabilities: Capabilities;
   readonly link: number;
   readonly since: number;
   readonly isOutdated: boolean;
-  /** What a pool worker came in with. */
+  /** The credential with which a pool worker authenticated. */
   readonly poolCredential: string | undefined;
 }
 
-/** A job in the hands of a connected runner. */
+/** A job that is assigned to a connected runner. */
 export interface Held {
   readonly hold: Hold;
   readonly sessionId: string | undefined;
   readonly timeoutSec: number;
-  /** The token of its offer, until `endsAt`. Undefined if the offer came from another gateway, or an earlier connection. */
+  /**
+   * The job token of the offer, and its expiry. Undefined if the offer came from another gateway or an earlier
+   * connection.
+   */
   readonly token: { readonly text: string; readonly endsAt: number } | undefined;
   /** An offer becomes `running` when the runner accepts it. */
   state: 'offered' | 'running';
   leaseEndsAt: number;
   /** The runner was told to stop. */
   isCancelled: boolean;
-  /** The latest progress as JSON text. The next renewal takes it along. */
+  /** The latest progress as JSON text, which the next lease renewal stores. */
   progress: string | undefined;
-  /** The task that it runs. Unknown for a job that was resumed from an earlier connection. */
+  /** The op of the job's task. Undefined if the job runs no task, or was resumed from an earlier connection. */
   readonly taskOp?: string | undefined;
   /** The op that ended last, and the progress at that moment. */
   answered?: { readonly opId: string; readonly progress: string | undefined };
 }
 
-/** Thousands of idle runners share these. */
+/** Shared empty maps, which save memory with thousands of idle runners. */
 const NO_JOBS: ReadonlyMap<string, Held> = new Map();
 const NO_REJECTIONS: ReadonlyMap<string, number> = new Map();
 
@@ -51,7 +54,7 @@ export abstract class RunnerSlots {
   drain: Drain | undefined;
   /** The operator paused this runner. It gets no `drain`, which would end a pool worker for good. */
   isPaused = false;
-  /** 0 in quarantine, 1 on trial. */
+  /** The maximum number of jobs: 0 during a quarantine, 1 during the trial after it, and otherwise undefined. */
   slotLimit: number | undefined;
   /** The tasks that could not start now. Undefined if the runner does not report them. */
   blockedOps: readonly string[] | undefined;
@@ -59,7 +62,7 @@ export abstract class RunnerSlots {
 
   abstract get isOver(): boolean;
 
-  /** The jobs in the runner's hands. */
+  /** The jobs that are assigned to the runner, by id. */
   get held(): ReadonlyMap<string, Held> {
     return this.#held ?? NO_JOBS;
   }
@@ -73,12 +76,12 @@ export abstract class RunnerSlots {
     this.#held?.delete(jobId);
   }
 
-  /** jobId → earliest time of the next offer to this runner. */
+  /** The earliest time at which a job may be offered to this runner again, by job id. */
   get rejections(): ReadonlyMap<string, number> {
     return this.#rejections ?? NO_REJECTIONS;
   }
 
-  /** The runner does not get this job until then. */
+  /** Withholds the job from this runner until the given time. */
   spare(jobId: string, until: number): void {
     this.#rejections ??= new Map();
     this.#rejections.set(jobId, Math.max(until, this.#rejections.get(jobId) ?? 0));
@@ -89,7 +92,7 @@ export abstract class RunnerSlots {
     if (this.#rejections?.size === 0) this.#rejections = undefined;
   }
 
-  /** Slots for new work: the declared free ones, at most all slots minus the jobs in hand. */
+  /** Slots for new work: the declared free ones, at most all slots minus the assigned jobs. */
   get freeSlots(): number {
     const { welcomed } = this;
     if (welcomed === undefined || this.isOver || this.saidBye) return 0;

@@ -1,7 +1,6 @@
 /**
- * The runners that are connected here, and the jobs in their hands. This is all that a gateway knows beside the
- * database. It may be older than the database, so nothing here decides about a job: a write that no longer fits changes
- * nothing there, and the job leaves this list.
+ * Tracks this gateway's connected runners and their jobs. This in-memory state may lag behind the database, so it
+ * decides nothing about a job: a stale write changes nothing in the database, and the job is then dropped here.
  */
 
 import type { Connection, Held } from './connection.js';
@@ -18,9 +17,9 @@ export class Runners {
   readonly #byKey = new Map<string, Connection>();
   readonly #byJob = new Map<string, InHand>();
   readonly #bySession = new Map<string, InHand>();
-  /** Connections that may have free slots, the one first that has waited longest for a job. */
+  /** The connections that may have free slots. The one that has waited longest for a job comes first. */
   readonly free = new Set<Connection>();
-  /** Runners that get no work, wherever they are. */
+  /** The keys of the paused runners of all replicas. */
   #paused: ReadonlySet<string> = new Set();
   #slotLimits: ReadonlyMap<string, number> = new Map();
   readonly #spared = new Set<{ readonly runnerKey: string; readonly jobId: string; readonly until: number }>();
@@ -53,7 +52,7 @@ export class Runners {
     for (const each of this.#spared) if (each.runnerKey === runnerKey) connection.spare(each.jobId, each.until);
   }
 
-  /** The runner does not get this job until then, even if it reconnects. Call the result when the time is over. */
+  /** Withholds the job from the runner until the given time, even if it reconnects. Call the returned function then. */
   spare(runnerKey: string, jobId: string, until: number): () => void {
     const entry = { runnerKey, jobId, until };
     this.#spared.add(entry);
@@ -61,7 +60,7 @@ export class Runners {
     return () => this.#spared.delete(entry);
   }
 
-  /** These runners may hold only so many jobs from now on, and all others as many as they have slots. */
+  /** Replaces the limits on the runners' numbers of jobs. A runner without an entry may use all its slots. */
   limitSlots(limits: ReadonlyMap<string, number>): void {
     const affected = [...this.#slotLimits.keys(), ...limits.keys()];
     this.#slotLimits = limits;
@@ -73,7 +72,7 @@ export class Runners {
     }
   }
 
-  /** These runners get no work from now on, and all others do. */
+  /** Replaces the set of paused runners, and notifies those whose state has changed. */
   pause(paused: ReadonlySet<string>): void {
     if (paused.size === 0 && this.#paused.size === 0) return;
     this.#paused = paused;
@@ -84,7 +83,7 @@ export class Runners {
     }
   }
 
-  /** A connection is over. Its jobs keep their leases in the database. */
+  /** Forgets a closed connection. Its jobs keep their leases in the database. */
   remove(runnerKey: string, connection: Connection): void {
     if (this.#byKey.get(runnerKey) === connection) this.#byKey.delete(runnerKey);
     this.free.delete(connection);
@@ -98,12 +97,12 @@ export class Runners {
     if (held.sessionId !== undefined) this.#bySession.set(held.sessionId, inHand);
   }
 
-  /** The session takes no more ops. Its job goes on to its end. */
+  /** Stops routing ops to the session. Its job stays assigned until it ends. */
   closeSession(sessionId: string): void {
     this.#bySession.delete(sessionId);
   }
 
-  /** The runner does not have the job any more. Returns what it held. With `of`, only if that connection held it. */
+  /** Removes a job from its runner, and returns the removed entry. With `of`, only that connection can lose the job. */
   drop(jobId: string, of?: Connection): InHand | undefined {
     const inHand = this.#byJob.get(jobId);
     of?.drop(jobId);

@@ -1,16 +1,16 @@
 /**
- * Ends connections that say nothing for too long. One timer serves all of them: a gateway has thousands, and most speak
- * again long before their time is over.
+ * Closes connections that are silent for too long. They share one timer, because a gateway has thousands, and most send
+ * again long before their deadline.
  */
 import type { GatewayClock } from '../clock.js';
 
-/** A peer that must speak by this time. The time moves on with each word. */
+/** A connection that must send a message by `speakBy`. Each message moves that deadline. */
 export interface Speaker {
   readonly speakBy: number;
   tooLate(): void;
 }
 
-/** However many strangers connect, all are looked at together. */
+/** The minimum interval between scans, so that a flood of connections cannot cause a flood of scans. */
 const LOOK_EVERY_MS = 20;
 
 export class Silence {
@@ -22,7 +22,7 @@ export class Silence {
     private readonly clock: GatewayClock,
   ) {}
 
-  /** The time of this peer has begun. */
+  /** Schedules a scan for this connection's deadline, unless an earlier one is scheduled. */
   watch({ speakBy }: Speaker): void {
     if (speakBy < this.#lookAt) this.#lookAgain(speakBy);
   }

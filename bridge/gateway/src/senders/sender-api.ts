@@ -1,10 +1,10 @@
 /**
- * The internal API as a sender reaches it. {@link SENDER_ROUTES} opens routes one by one, and every other request is
+ * Serves the internal API to senders. {@link SENDER_ROUTES} opens routes one by one, and every other request is
  * refused, so a new route of the operator stays closed until it is added here.
  *
- * Each sender has its own namespace, which it never sees. The gateway stores its execution ids as `<id>@<senderId>`, its
- * idempotency keys hashed with its id, and its files as sender-files.ts says. So all rules that compare these names,
- * such as one open session for an execution, hold within a sender.
+ * Each sender has its own namespace, which it never sees. The gateway stores its execution ids as `<id>@<senderId>`,
+ * its idempotency keys hashed with its id, and its files as sender-files.ts says. So all rules that compare these
+ * names, such as one open session for an execution, hold within a sender.
  */
 import { hash } from 'node:crypto';
 import { memberSpan } from '@reelhost/reelbolt-protocol/internal';
@@ -31,7 +31,7 @@ interface Call {
   readonly id: string;
 }
 
-/** All that a sender may ask, named as in `openapi.json`. */
+/** The routes that a sender may call, named as in `openapi.json`. */
 export const SENDER_ROUTES: Readonly<Record<string, (call: Call) => Promise<HttpAnswer>>> = {
   'GET /sender': async ({ sender: { id, name, orgId } }) => json(200, { senderId: id, name, orgId }),
   'POST /jobs': create,
@@ -54,7 +54,7 @@ export const SENDER_ROUTES: Readonly<Record<string, (call: Call) => Promise<Http
 const ROUTES = new Map(Object.entries(SENDER_ROUTES));
 /** An `{id}` is always the second part of a path. */
 const WITH_ID = /^(\/[^/]+\/)([^/]+)(.*)$/s;
-/** The 256 characters of any execution id, less those of `@<senderId>`. */
+/** The usual limit of 256 characters, minus the length of the suffix `@<senderId>`. */
 const MAX_EXECUTION_ID_LENGTH = 239;
 
 /** Handles a sender's request under `/internal/v1`. @throws {HttpError} */
@@ -71,7 +71,7 @@ async function create({ parts, request, sender }: Call): Promise<HttpAnswer> {
   const { executionId, idempotencyKey } = job;
   Object.assign(job, {
     executionId: storedExecutionId(executionId, sender),
-    // The text of an operator's key always has a `|`, and this one never.
+    // This cannot collide with an operator's key, whose hashed text always contains a `|`.
     idempotencyKey: hash('sha256', `${sender.id}:${idempotencyKey}`),
     spec: storedSpec(job.spec, sender),
     senderId: sender.id,
@@ -95,12 +95,15 @@ async function onOwnJob({ parts, request, path, sender, id }: Call): Promise<Htt
   if (!(await isOwn(sender, `jobs/${id}`, () => parts.store.senders.hasJob(sender.id, id)))) throw noSuchJob();
   const { status, text } = await internalRoute(parts, request, path);
   const job = JSON.parse(text) as { cancel?: { why: string } | null };
-  // A request that has waited, or that reached a replica which does not know yet, must still learn the true reason.
+  // Report the revocation even if the request was waiting when it happened, or this replica has not learned of it yet.
   if (job.cancel?.why === SENDER_REVOKED) throw revokedError(sender);
   return json(status, withOwnNames(job, sender));
 }
 
-/** The op may be forwarded with the internal token, so this is the only check of its owner. */
+/**
+ * Runs an op in the sender's own session. This is the only ownership check, because a forwarded op carries the internal
+ * token.
+ */
 async function onOwnSession({ parts, request, path, sender, id }: Call): Promise<HttpAnswer> {
   if (!(await isOwn(sender, `sessions/${id}`, () => parts.store.senders.hasSession(sender.id, id))))
     throw noSuchSession();
@@ -118,7 +121,10 @@ async function endExecution({ parts: { store, clock }, sender, id }: Call): Prom
   return json(202, { executionId });
 }
 
-/** What engine clients read of the runners that could serve them. It says nothing about their jobs or their owners. */
+/**
+ * Lists the runners that could serve the sender, with only the fields that engine clients read. It reveals nothing
+ * about their jobs or owners.
+ */
 async function runners({ parts, request: { query }, sender }: Call): Promise<HttpAnswer> {
   const caps = (query.get('caps') ?? '').split(',').filter((cap) => cap !== '');
   const found = runnersView(parts, ownOrg(query.get('org'), sender), caps).map(
@@ -133,7 +139,7 @@ async function runners({ parts, request: { query }, sender }: Call): Promise<Htt
   return json(200, { online: found.length, runners: found });
 }
 
-/** An engine client waits for a runner that has just left. For that it needs only the times. */
+/** Lists when the sender's runners disconnected, so that an engine client can wait for one that has just left. */
 async function absentRunners({ parts: { fleet, clock }, sender }: Call): Promise<HttpAnswer> {
   const absent = (await fleet.now()).machines
     .filter(({ state, orgId }) => state === 'away' && (orgId ?? sender.orgId) === sender.orgId)
@@ -153,20 +159,26 @@ function inOwnOrg({ body, memberText }: HttpRequest, sender: Caller): Pick<HttpR
   return { body: { ...body, orgId: ownOrg(body?.['orgId'], sender) }, memberText };
 }
 
-/** An engine client that was given no organisation names `default`, so that stands for the sender's own. */
+/**
+ * Returns the sender's organisation, and refuses any other. `default` is accepted, because an engine client sends it if
+ * it was given no organisation.
+ */
 function ownOrg(named: unknown, { name, orgId }: Caller): string {
   if (named == null || named === '' || named === ONLY_ORG || named === orgId) return orgId;
   const message = `the sender "${name}" belongs to organisation "${orgId}"; name that one, or none`;
   throw new HttpError(403, 'wrong_organisation', message);
 }
 
-/** The sender's id comes last and has a fixed length, so no text that one sender chooses gives the name of another. */
+/** Adds the sender's id to an execution id. The suffix has a fixed length, so the ids of two senders cannot collide. */
 function storedExecutionId(executionId: string, { id }: Caller): string {
   if (executionId.length <= MAX_EXECUTION_ID_LENGTH) return `${executionId}@${id}`;
   throw bad(`executionId of a sender must have at most ${MAX_EXECUTION_ID_LENGTH} characters`);
 }
 
-/** A runner knows a piece of work by the `executionId` of its spec. The rest of the text stays as the sender wrote it. */
+/**
+ * Adds the sender's id to the spec's `executionId`, by which a runner identifies a piece of work. The rest of the
+ * spec's text is unchanged.
+ */
 function storedSpec(spec: string, { id }: Caller): string {
   const [start, end] = memberSpan(spec, 'executionId') ?? [0, 0];
   const value = spec.slice(start, end).trim();

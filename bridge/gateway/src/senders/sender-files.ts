@@ -1,8 +1,10 @@
-/** A sender's part of the file store: the keys below `senders/<id>/`, which the sender sees without that prefix. */
+/**
+ * Confines a sender to its part of the file store: the keys below `senders/<id>/`, which it sees without that prefix.
+ */
 import { checkKey, FileError, type FileStore, isKey, senderRoot } from '../files/file-store.js';
 import type { Sender } from '../store/senders.js';
 
-/** It has no `usage`, which would name other organisations. */
+/** Returns the sender's view of the store. The view has no `usage`, which would name other organisations. */
 export function filesOf(store: FileStore, { id, orgId }: Sender): FileStore {
   const root = senderRoot(id);
   const inside = (key: string): string => {
@@ -13,7 +15,7 @@ export function filesOf(store: FileStore, { id, orgId }: Sender): FileStore {
   return {
     presign: (order) => store.presign({ ...order, key: inside(order.key), orgId }),
     list: async (prefix, after = '') => {
-      // No key begins with such a prefix, but a bucket that keeps plain files might follow its `..`.
+      // Do not pass on an invalid prefix. No key has one, but a bucket that keeps plain files might follow its `..`.
       if (!isKey(`${root}${prefix}x`)) return [];
       const files = await store.list(root + prefix, after === '' ? '' : root + after);
       return files.map((file) => ({ ...file, key: file.key.slice(root.length) }));

@@ -1,7 +1,7 @@
 /**
- * Decides whom a sender's token stands for, and carries out revocations. A replica remembers a valid token for a few
- * seconds, so that a request costs no statement. It reads the revocations once a second. If it cannot, what it remembers
- * expires, and then no token is accepted without the database.
+ * Authenticates senders, and carries out revocations. A replica caches a valid token for a few seconds, so that most
+ * requests need no query, and polls the revocations once a second. During a database outage the cache expires, and then
+ * no sender's token is accepted.
  */
 import { hashOfToken, SENDER_ID, senderIdOf } from '@reelhost/daemon/internal';
 import { isSameSecret } from '../auth/same-secret.js';
@@ -19,18 +19,24 @@ const REMEDY = 'ask for a new invitation (reelhost gateway invite --sender NAME)
 export interface Caller extends Sender {
   readonly tokenHash: string;
   readonly checkedAt: number;
-  /** Paths of jobs and sessions that are known to be its own. The set is dropped with the token's check. */
+  /**
+   * The paths of the jobs and sessions that are known to belong to the sender. Each new check of the token resets them.
+   */
   readonly owned: Set<string>;
 }
 
 export class Senders {
-  /** By the hash of the token. */
+  /** The recently authenticated senders, by the hash of their token. */
   readonly #checked = new Map<string, Caller>();
   readonly #revoked = new Set<string>();
 
   constructor(private readonly parts: Context & { readonly jobsInHand: JobsInHand }) {}
 
-  /** Undefined for a token that does not claim to be a sender's. @throws {HttpError} 401 @throws {DatabaseAway} */
+  /**
+   * Authenticates a sender. Returns undefined if the token does not have the form of a sender's.
+   * @throws {HttpError} 401
+   * @throws {DatabaseAway}
+   */
   async identify(token: string): Promise<Caller | undefined> {
     const id = senderIdOf(token);
     if (id === undefined) return undefined;
@@ -61,8 +67,9 @@ export class Senders {
   }
 
   /**
-   * Learns of revocations at any replica, and cancels the jobs of those senders. That includes a job which a replica stored
-   * before it knew. @throws {DatabaseAway}
+   * Polls the revocations of all replicas, and cancels those senders' jobs, including any that a replica accepted
+   * before it learned of the revocation.
+   * @throws {DatabaseAway}
    */
   async look(): Promise<void> {
     const revoked = await this.parts.store.senders.revoked();
@@ -70,7 +77,9 @@ export class Senders {
     for (const { id, hasJobs } of revoked) if (hasJobs) await this.#cancelJobs(id);
   }
 
-  /** The reason is `user`, because `revoked` would tell a runner that it was revoked itself. */
+  /**
+   * Cancels a sender's jobs. The reason is `user`, because `revoked` would tell a runner that it was revoked itself.
+   */
   async #cancelJobs(id: string): Promise<void> {
     const { store, clock, limits, jobsInHand } = this.parts;
     const now = clock.now();

@@ -1,7 +1,7 @@
 /**
- * What happens while the database is away (docs/reference/gateway.md). Work that must not be lost waits here and is tried again.
- * One question a second finds out when the database is back, however many wait. Meanwhile runners work on: the gateway
- * vouches for their leases. Before anybody else goes on, it writes these leases down.
+ * Handles database outages (docs/reference/gateway.md). Work that must not be lost waits here and is retried. A single
+ * probe, about once a second, detects the end of the outage. Meanwhile the gateway renews its runners' leases in
+ * memory, and it stores them before the waiting work continues.
  *
  * A stall of this process counts as an outage: it may have held SQLite's lock, so that no gateway could renew a lease.
  */
@@ -12,9 +12,9 @@ import type { GatewayLimits } from '../core/limits.js';
 import { DatabaseAway, DatabaseLocked } from './database.js';
 import type { SparedDatabase } from './spared.js';
 
-/** The first question follows soon, because most often only one connection broke. */
+/** The first probe comes sooner than the others, because usually only one connection has broken. */
 const [ASK_FIRST_MS, ASK_EVERY_MS] = [100, 1_000];
-/** A gap this long between two rounds means that the process was stalled or suspended. */
+/** A gap this long between two maintenance rounds means that the process was stalled or suspended. */
 const STALL_MS = 5_000;
 
 export class Availability {
@@ -23,7 +23,7 @@ export class Availability {
   #calmUntil = 0;
   #lastRoundAt = Number.POSITIVE_INFINITY;
 
-  /** `renewAll` gets the moment from which leases count as kept. */
+  /** `renewAll` is called when an outage ends, and receives the time at which it began. */
   constructor(
     private readonly database: SparedDatabase,
     private readonly clock: GatewayClock,
@@ -32,48 +32,54 @@ export class Availability {
     private readonly renewAll: (since: number) => Promise<void>,
   ) {}
 
-  /** The database does not answer now. */
+  /** Whether the database is unavailable now. */
   get isAway(): boolean {
     return this.#back !== undefined;
   }
 
-  /** The database was away a short time ago. Runners renew first; nobody ends a lease. */
+  /** Whether an outage or stall, or the grace period after it, is in progress. No lease may expire meanwhile. */
   get isCalm(): boolean {
     return this.isAway || this.#wasStalled || this.clock.now() < this.#calmUntil;
   }
 
-  /** After a stall, sockets may be read before the next round runs. */
+  /** Detects a stall without waiting for the next maintenance round, because sockets may be read before that round. */
   get #wasStalled(): boolean {
     return this.clock.now() - this.#lastRoundAt > STALL_MS;
   }
 
-  /** Call it about once a second. */
+  /** Records a maintenance round, and starts a grace period after a stall. Call this about once a second. */
   noteRound(): void {
     if (this.#wasStalled) this.keepCalm();
     this.#lastRoundAt = this.clock.now();
   }
 
-  /** Leases that end before this moment are over. After an outage none is: another gateway may not have renewed it yet. */
+  /**
+   * The time before which leases count as expired. It is 0 during an outage and its grace period, because another
+   * gateway may not have stored its renewals yet.
+   */
   get leasesOverAt(): number {
     return this.isCalm ? 0 : this.clock.now();
   }
 
-  /** The database is away, but not for so long that leases may not be renewed without it. */
+  /** Whether leases may be renewed in memory, which is so for the first `vouchForMs` of an outage. */
   get isVouching(): boolean {
     return this.isAway && this.clock.now() < this.#awaySince + this.limits.vouchForMs;
   }
 
-  /** All gateways are locked out alike, so none can take a runner over, and none can give its jobs away. */
+  /**
+   * Whether another process holds SQLite's write lock. No other gateway can then take over a runner or reassign its
+   * jobs either.
+   */
   get isLocked(): boolean {
     return this.isAway && this.database.isLocked;
   }
 
-  /** Nobody ends a lease for a while. Runners renew first. */
+  /** Starts a grace period in which no lease expires, so that runners can renew first. */
   keepCalm(): void {
     this.#calmUntil = this.clock.now() + this.limits.calmAfterOutageMs;
   }
 
-  /** Does the work, and does it again after each outage. Undefined once nobody wants it any more. */
+  /** Runs `work`, and retries it after each outage. Returns undefined once `isWanted` returns false. */
   async patiently<T>(work: () => Promise<T>, isWanted: () => boolean): Promise<T | undefined> {
     while (isWanted()) {
       try {
@@ -86,14 +92,14 @@ export class Availability {
     return undefined;
   }
 
-  /** Does work for which nobody waits. Its failure must not end the process. */
+  /** Runs `work` in the background, and retries it after each outage. Other errors are logged, not thrown. */
   inBackground(what: string, work: () => Promise<unknown>): void {
     this.patiently(work, () => true).catch((cause: unknown) => {
       this.log('error', 'background.failed', { what, error: String(cause) });
     });
   }
 
-  /** Notes that the database is away. Resolves when it is back. */
+  /** Records that the database is unavailable. Resolves when the outage is over. */
   note(cause: DatabaseAway): Promise<void> {
     if (this.#back === undefined) {
       this.#spare(cause);

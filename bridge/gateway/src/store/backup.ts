@@ -1,4 +1,4 @@
-/** Backup and restore of a gateway's SQLite database. A plain copy of the file would miss its write-ahead log. */
+/** Backs up and restores a gateway's SQLite database. A plain copy of the file would miss its write-ahead log. */
 import { existsSync, mkdtempSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { replaceFile, temporaryName } from '@reelhost/daemon/internal';
@@ -43,7 +43,7 @@ export async function restore(
   let replaced: string | null = null;
   const contents = await copy(file, target, () => {
     if (isInUse(target)) throw new Error(`a gateway is using ${stateDir}; stop it first`);
-    // A write-ahead log that stayed would be applied to the restored file.
+    // Move the write-ahead log away too, or SQLite would apply it to the restored file.
     for (const name of ['', '-wal', '-shm'].map((suffix) => SQLITE_FILE + suffix)) {
       if (!existsSync(join(stateDir, name))) continue;
       replaced ??= mkdtempSync(join(stateDir, 'replaced-'));
@@ -54,7 +54,7 @@ export async function restore(
   return { ...contents, replaced };
 }
 
-/** The copy gets its name only when it is complete and flushed. */
+/** Copies a database. The copy gets the name `target` only when it is complete and flushed. */
 async function copy(source: string, target: string, beforeRename?: () => void): Promise<BackupContents> {
   const partial = `${temporaryName(target)}.part`;
   writeFileSync(partial, '', { mode: 0o600, flag: 'wx' });
@@ -91,7 +91,10 @@ function isBackup(file: string): boolean {
   }
 }
 
-/** Every open connection in WAL mode holds a shared lock. A damaged file counts as unused. */
+/**
+ * Whether a process has the database open. Every connection in WAL mode holds a shared lock. A damaged file counts as
+ * unused.
+ */
 function isInUse(file: string): boolean {
   if (!existsSync(file)) return false;
   const database = new Sqlite(file, { timeout: 0 });

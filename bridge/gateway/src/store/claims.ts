@@ -1,14 +1,14 @@
 /**
- * The queue in the database. A claim has two steps. The gateway reads the first waiting jobs of the lanes that its
- * runners can do, without a lock, and shares them out. Then one transaction takes them, all at once for all runners.
- * Jobs that another gateway took meanwhile are left out.
+ * Reads the queue and claims jobs from it. A claim has two steps. First the gateway reads, without a lock, the first
+ * waiting jobs of the lanes that its runners match, and distributes them. Then one transaction takes those jobs for all
+ * runners, and skips any that another gateway has taken meanwhile.
  */
 import type { Lane, WaitingJob } from '../core/routing.js';
 import { moveOf } from '../core/transitions.js';
 import type { Database, Row, Statement } from './database.js';
 import { fromRow, HELD, laneFromRow, type Offered } from './rows.js';
 
-/** A job for a runner. `sessionId` is the id of its new session. */
+/** The planned assignment of a job to a runner. `sessionId` is the id of the job's new session. */
 export interface Share {
   readonly jobId: string;
   readonly runnerKey: string;
@@ -18,7 +18,7 @@ export interface Share {
   readonly lane?: string;
 }
 
-/** The time that an offer gets for its spec to cross the slowest supported line: a second for each full 100 kB. */
+/** The extra time that an offer gets to transfer its spec over the slowest supported link: a second per full 100 kB. */
 const SPEC_MS = 'CAST(octet_length(spec) AS BIGINT) / 100000 * 1000';
 
 /** The times of a claim, before {@link SPEC_MS} is added. */
@@ -70,7 +70,7 @@ export class Queue {
     return this.#lanes.get(id);
   }
 
-  /** The lanes in which jobs wait. Reads one entry of the index for each. */
+  /** Returns the lanes that have waiting jobs. The query reads one index entry for each lane. */
   async waitingLanes(): Promise<Lane[]> {
     const next = (after: string): string =>
       `(SELECT lane FROM runner_jobs WHERE state = 'Queued' ${after} ORDER BY lane LIMIT 1)`;
@@ -82,7 +82,7 @@ export class Queue {
     return [...(await this.#known(rows)).keys()];
   }
 
-  /** The lanes of rows that name one. Loads those that are new here. */
+  /** Maps each lane to the row that names it, and loads the lanes that are not cached yet. */
   async #known<T extends Row>(rows: readonly T[]): Promise<Map<Lane, T>> {
     const unknown = rows.map((row) => ({ id: String(row['lane']) })).filter(({ id }) => !this.#lanes.has(id));
     if (unknown.length > 0) {
@@ -132,8 +132,9 @@ export class Queue {
   }
 
   /**
-   * Takes the shared jobs and opens their sessions. Returns those that were still waiting. The organisations are locked
-   * one statement earlier: a count in the same statement would be older than the lock, and let too many through.
+   * Assigns the jobs that are still waiting, opens their sessions, and returns those jobs. The organisations are locked
+   * in an earlier statement, because a count of their jobs in the same statement would predate the lock and admit too
+   * many.
    */
   async claim(shares: readonly Share[], { now, leaseEndsAt, answerBy }: ClaimTimes): Promise<Offered[]> {
     const { rows, oneOf, skipLocked, lock } = this.database.dialect;
@@ -186,7 +187,7 @@ export class Queue {
     });
   }
 
-  /** Waiting and held jobs by lane. Reads the indexes of both, never the finished jobs. */
+  /** Counts the waiting and held jobs of each lane. The query uses their indexes, and reads no finished job. */
   async depth(): Promise<{ readonly lane: Lane; readonly waiting: number; readonly held: number }[]> {
     const [rows = []] = await this.database.run([
       `SELECT lane, sum(waiting) AS waiting, sum(held) AS held FROM (

@@ -1,13 +1,13 @@
 /**
- * What the store needs of a database: run some statements as one transaction in one trip. So a frozen replica holds no
- * lock in PostgreSQL. SQLite runs inside the process, which can be frozen within a write: see {@link DatabaseLocked}.
- * Both run the same statements; {@link Dialect} has the few words that differ.
+ * Defines what the store needs from a database: to run several statements as one transaction in one round trip. A
+ * frozen replica therefore holds no lock in PostgreSQL. SQLite runs inside the process, which can be frozen during a
+ * write; see {@link DatabaseLocked}. Both databases run the same statements, apart from the SQL in {@link Dialect}.
  */
 
 /** A value of a parameter. Lists travel as JSON text. */
 export type Value = string | number | null | Uint8Array;
 
-/** What PostgreSQL cannot keep in a text: NUL, and half a pair of surrogates. */
+/** Matches the characters that PostgreSQL cannot store as text: NUL and lone surrogates. */
 export const UNSTORABLE = /[\0\p{Cs}]/u;
 
 /**
@@ -19,27 +19,28 @@ export type Statement = readonly [text: string, values?: Readonly<Record<string,
 /** A row, by column. */
 export type Row = Readonly<Record<string, unknown>>;
 
-/** The words in which the databases differ. */
+/** The SQL fragments that differ between SQLite and PostgreSQL. */
 export interface Dialect {
-  /** Makes the elements of a JSON array rows with one column, `value`. */
+  /** Expands a JSON array into rows with one column, `value`. */
   readonly rows: (parameter: string) => string;
   /**
-   * Follows a column: its value is that member of an object in the JSON array. PostgreSQL expects few values then and
-   * takes the index. With `IN (SELECT …)` it would read the whole table, until that is very large.
+   * Builds the condition, to be put after a column, that the column equals `member` of an object in the JSON array.
+   * With this form PostgreSQL expects few values and uses the index. With `IN (SELECT …)` it would scan the table
+   * unless the table is very large.
    */
   readonly oneOf: (parameter: string, member: string) => string;
-  /** Ends a SELECT of jobs `j`: locks its rows, and leaves out those that another claim has locked. */
+  /** A suffix for a SELECT of jobs `j`, which locks the rows and skips those that another claim has locked. */
   readonly skipLocked: string;
-  /** Ends a SELECT: other transactions that lock the same rows wait. */
+  /** A suffix for a SELECT, which locks the rows so that other transactions wait for them. */
   readonly lock: string;
-  /** The type of a number that the database gives to each new row. */
+  /** The column type of an auto-incrementing primary key. */
   readonly serial: string;
   readonly bytes: string;
-  /** Settings of the table of jobs, which changes all the time. */
+  /** Storage settings for the jobs table, which is updated constantly. */
   readonly busyTable: string;
 }
 
-/** The database cannot be used now: no connection, no answer in time, no room on the disk. Trying again is right. */
+/** The database is unavailable, for example through a lost connection, a timeout or a full disk. Callers may retry. */
 export class DatabaseAway extends Error {
   override readonly name = 'DatabaseAway';
 }
@@ -47,7 +48,7 @@ export class DatabaseAway extends Error {
 /** Another process holds SQLite's write lock. No gateway can write, but all can read. */
 export class DatabaseLocked extends DatabaseAway {}
 
-/** One database. */
+/** A SQLite or PostgreSQL database. */
 export interface Database {
   readonly dialect: Dialect;
   /**
@@ -55,9 +56,12 @@ export interface Database {
    * @throws {DatabaseAway}
    */
   run(...statements: Statement[]): Promise<Row[][]>;
-  /** For a database that may answer reads while it cannot commit. Called only during an outage. @throws {DatabaseAway} */
+  /**
+   * Checks that writes work, because a database may answer reads while it cannot commit. Called only during an outage.
+   * @throws {DatabaseAway}
+   */
   checkWritable?(): Promise<void>;
-  /** The clock of the database, if it is not that of this computer. */
+  /** Returns the database server's time, or undefined if the database uses this computer's clock. */
   now(): Promise<number | undefined>;
   close(): Promise<void>;
 }

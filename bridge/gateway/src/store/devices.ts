@@ -1,11 +1,11 @@
-/** The paired computers as their owner sees them, and the invitations that made them. */
+/** Stores the paired devices and their invitations. */
 import type { Database, Row } from './database.js';
 import { fromRow } from './rows.js';
 
 /** A paired computer. Times are milliseconds since 1970, or null. */
 export interface PairedDevice {
   readonly deviceId: string;
-  /** The name that it gave itself. */
+  /** The name that the device gave itself. */
   readonly name: string | null;
   readonly orgId: string;
   readonly pairedAt: number;
@@ -15,13 +15,13 @@ export interface PairedDevice {
   readonly sharedKeyAt: number | null;
 }
 
-/** A gateway that was not seen for this long has no connections. It shows itself every ten seconds. */
+/** A gateway that was not seen for this long counts as having no connections. It reports every ten seconds. */
 const GATEWAY_LOST_MS = 30_000;
 
 export class DeviceTable {
   constructor(private readonly database: Database) {}
 
-  /** All of them, or one. The revoked ones are among them. */
+  /** Lists all devices, or only the one with `id`. Revoked devices are included. */
   async list(now: number, id: string | null = null): Promise<PairedDevice[]> {
     const [rows = []] = await this.database.run([
       `SELECT d.device_id, d.name, d.org_id, d.created_at, d.revoked_at, d.seen_at, l.connected_at,
@@ -34,7 +34,7 @@ export class DeviceTable {
     return rows.map((row) => pairedDevice(row, now));
   }
 
-  /** Keeps an invitation. Only the hash of its code is known here. */
+  /** Stores an invitation under the hash of its code. */
   async invite(hash: string, orgId: string, expiresAt: number): Promise<void> {
     await this.database.run([
       'INSERT INTO invitations (code_hash, org_id, expires_at) VALUES (:hash, :orgId, :expiresAt)',
@@ -42,15 +42,15 @@ export class DeviceTable {
     ]);
   }
 
-  /** The organisation of an invitation, also of a used one. It is known for a day. */
+  /** Returns the organisation of an invitation, even a used one. An invitation is kept for a day after it expires. */
   async invitedTo(hash: string): Promise<string | undefined> {
     const [rows] = await this.database.run(['SELECT org_id FROM invitations WHERE code_hash = :hash', { hash }]);
     return rows?.[0] === undefined ? undefined : String(rows[0]['org_id']);
   }
 
   /**
-   * Uses an invitation for a device. Only the first use changes anything. So the same device may ask again after a lost
-   * answer, and a revoked one does not come back with its old code.
+   * Redeems an invitation for a device. Only the first use changes anything, so a device can retry after a lost
+   * response, and a revoked device cannot rejoin with its old code.
    */
   async accept(
     hash: string,
@@ -100,7 +100,7 @@ function pairedDevice(row: Row, now: number): PairedDevice {
     } & { deviceId: string; name: string | null; orgId: string; gatewayInstance: string | null }
   >(row);
   const isConnected = gatewayInstance !== null && now - (gatewaySeenAt ?? 0) < GATEWAY_LOST_MS;
-  // A gateway that died wrote no end of its connections. They lasted as long as it did.
+  // A crashed gateway did not record the end of its connections, so use the time at which it was last seen.
   const endedAt = gatewayInstance === null ? seenAt : (gatewaySeenAt ?? connectedAt);
   return {
     deviceId,

@@ -1,8 +1,10 @@
-/** The gateways among themselves: who is alive at which address, who does the work that one does for all. */
+/**
+ * Coordinates the replicas: records their addresses and liveness, grants leader leases (duties), and removes old rows.
+ */
 import { DAY_MS } from '../core/limits.js';
 import type { Database } from './database.js';
 
-/** Rows of a table that go together. More of them would keep other writers waiting. */
+/** The number of rows that one statement deletes. Larger batches would keep other writers waiting. */
 const PORTION = 250;
 
 export class DutyTable {
@@ -11,7 +13,7 @@ export class DutyTable {
     private readonly instance: string,
   ) {}
 
-  /** Shows that this gateway lives, and where others reach its internal API. */
+  /** Records that this gateway is alive, and the address of its internal API. */
   async seen(address: string | null, now: number): Promise<void> {
     await this.database.run([
       `INSERT INTO gateway_instances VALUES (:instance, :address, :now)
@@ -22,8 +24,8 @@ export class DutyTable {
   }
 
   /**
-   * Takes a duty, or keeps it, until the given time. Returns for how long nobody had it, or undefined while another
-   * gateway has it.
+   * Acquires or renews a leader lease until the given time. Returns for how many milliseconds the lease was vacant, or
+   * undefined while another gateway holds it.
    */
   async take(name: string, until: number, now: number): Promise<number | undefined> {
     const [before, taken] = await this.database.run(
@@ -39,7 +41,7 @@ export class DutyTable {
     return Math.max(0, now - Number(before?.[0]?.['until_at'] ?? now));
   }
 
-  /** Removes jobs that ended before `old`, and their sessions. It takes one portion. Returns whether there may be more. */
+  /** Removes one batch of the jobs and sessions that ended before `old`. Returns whether there may be more. */
   async removeEnded(old: number): Promise<boolean> {
     const oldest = (table: string, end: string): string =>
       `DELETE FROM ${table} WHERE id IN (SELECT id FROM ${table} WHERE ${end} < :old ORDER BY ${end} LIMIT ${PORTION})
@@ -52,9 +54,9 @@ export class DutyTable {
   }
 
   /**
-   * Removes what nobody needs any more: old nonces, gateways that ended, executions that ended long ago, old invitations,
-   * and pool workers that have not come back. Such a worker may still live. When it is back, its connection gets a number
-   * that no earlier one had (see {@link LinkTable.open}).
+   * Removes old nonces, gateways, ended executions and invitations, and pool workers that have not reconnected. Such a
+   * worker may still be alive. If it reconnects, its connection gets a number that no earlier one had (see
+   * {@link LinkTable.open}).
    */
   async tidy(now: number, nonceKeptMs: number): Promise<void> {
     const day = now - DAY_MS;

@@ -1,11 +1,14 @@
-/** Stored failures, and which of them count against their runner. A job keeps the latest failure of each op and code. */
+/**
+ * Stores failures, and decides which of them are strikes against their runner. A job keeps the latest failure of each
+ * op and code.
+ */
 import type { Fault } from '@reelhost/reelbolt-protocol/faults';
 import { CRASH, type Strike } from '../core/quarantine.js';
 import { isTaskOp, TASK_OP_PREFIX } from '../core/task-ops.js';
 import type { Database, Statement } from './database.js';
 import { fromRow, GUARD, type Hold } from './rows.js';
 
-/** Its texts are redacted and bounded. `op` is empty if the whole job failed. */
+/** A failure whose texts are already redacted and truncated. `op` is empty if the whole job failed. */
 export interface NewFailure {
   readonly op: string;
   readonly code: string;
@@ -34,7 +37,7 @@ export interface StrikeRow extends Strike {
  */
 export const STRIKE = { none: 0, counts: 1, excused: 2 } as const;
 
-/** Each task has as many again. */
+/** This limit applies to the host's strikes, and separately to those of each task. */
 const MAX_STRIKES_PER_RUNNER = 32;
 const MAX_LISTED = 50;
 const WORK = "execution_id || '|' || step_id";
@@ -53,7 +56,10 @@ function insertText(where: string, onConflict: string): string {
     FROM runner_jobs WHERE ${where} ON CONFLICT (job_id, op, code) DO UPDATE SET ${onConflict}`;
 }
 
-/** Stores what an engine client reports. It is never a strike, and the runner's own account of that op stays. */
+/**
+ * Returns the statement that stores a failure which an engine client reports. Such a failure is never a strike, and it
+ * does not replace the runner's own report of that op.
+ */
 export function reportedFailure(where: string, job: string, failure: NewFailure, now: number): Statement {
   const text = insertText(where, 'log = coalesce(job_failures.log, excluded.log)');
   return [text, { ...failure, job, now, strike: STRIKE.none }];
@@ -83,14 +89,15 @@ export class FailureTable {
     return isStrike;
   }
 
-  /** The op succeeded when it was retried on the same runner. */
+  /** Clears the strikes of an op that has succeeded in a retry on the same runner. */
   async withdraw(job: string, op: string): Promise<void> {
     await this.database.run([`${CLEAR} AND job_id = :job AND op = :op`, { job, op }]);
   }
 
   /**
-   * A success clears the runner's strikes from before the job began, except those of other tasks. It also shows that the
-   * input was good, so others lose their excuse. A session that was closed normally after a strike proves neither.
+   * Records a job's success, which clears the runner's strikes from before the job began, except those of other tasks.
+   * It also proves that the input was good, so the excused strikes of the same work start to count. Neither happens if
+   * the job itself has a strike.
    */
   async succeeded(job: string, runner: string, taskOp = ''): Promise<void> {
     const isClean = 'NOT EXISTS (SELECT 1 FROM job_failures WHERE job_id = :job AND strike > 0)';
@@ -139,9 +146,9 @@ export class FailureTable {
     return JSON.stringify(rows);
   }
 
-  /** Newest first. */
+  /** Lists a job's latest failures, newest first. */
   async ofJob(job: string): Promise<StoredFailure[]> {
-    // The sum keeps the planner off the index of all failures.
+    // The `+ 0` keeps the query planner from using the index of all failures.
     const [rows = []] = await this.database.run([
       `SELECT job_id, runner_key, op, code, fault, message, log, failed_at FROM job_failures
        WHERE job_id = :job ORDER BY failed_at + 0 DESC, op LIMIT ${MAX_LISTED}`,

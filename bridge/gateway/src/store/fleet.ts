@@ -1,20 +1,20 @@
 /**
- * What the page of the fleet reads, and what it writes: pauses of machines. No statement reads finished jobs beyond the
- * newest entries of the index of failed ones.
+ * Reads the dashboard's data, and stores the operator's pauses of runners. Of the finished jobs, the queries read only
+ * those of the latest failures.
  */
 import { DAY_MS } from '../core/limits.js';
 import type { Lane } from '../core/routing.js';
 import type { Database } from './database.js';
 import { fromRow, HELD, isHandedBack, type Job, LANE_NEEDS, laneFromRow, withTask } from './rows.js';
 
-/** Waiting and held jobs of one lane. `oldest`: creation of the job that has waited longest. */
+/** Waiting and held jobs of one lane. `oldest` is the creation time of the job that has waited longest. */
 export interface LaneRow extends Lane {
   readonly waiting: number;
   readonly held: number;
   readonly oldest: number | null;
 }
 
-/** A machine that was connected within the last day, or that belongs to somebody. */
+/** A paired device that is not revoked, or a pool worker that is connected or has connected within the last day. */
 export interface MachineRow {
   readonly runnerKey: string;
   /** The name that a paired computer gave itself. */
@@ -25,7 +25,7 @@ export interface MachineRow {
   readonly connectedAt: number | null;
   /** The end of the latest connection of a paired computer. */
   readonly seenAt: number | null;
-  /** The last sign of life of the gateway to which it is connected. */
+  /** When the runner's gateway last reported that it is alive. */
   readonly gatewaySeenAt: number | null;
   readonly pausedAt: number | null;
   readonly sharedKeyAt?: number | null;
@@ -56,7 +56,7 @@ const MOST_FAILURES = 100;
 export class FleetTable {
   constructor(private readonly database: Database) {}
 
-  /** `jobs` are those whose names are wanted, too. */
+  /** Reads the fleet's rows in one transaction. `jobs` lists further job ids, whose rows are returned as `named`. */
   async read(
     now: number,
     jobs: readonly string[] = [],
@@ -68,7 +68,7 @@ export class FleetTable {
     readonly named: NamedRow[];
   }> {
     const [lanes = [], machines = [], held = [], failed = [], named = []] = await this.database.run(
-      // The index has no times, so the oldest jobs are looked up by their numbers.
+      // The index has no times, so the oldest jobs are found by `seq`.
       [
         `SELECT lanes.*, waiting, held, runner_jobs.created_at AS oldest FROM (
            SELECT lane, sum(waiting) AS waiting, sum(held) AS held, max(first) AS first FROM (
@@ -92,7 +92,8 @@ export class FleetTable {
          WHERE d.revoked_at IS NULL ORDER BY known.runner_key LIMIT ${MOST_MACHINES}`,
         { day: now - DAY_MS },
       ],
-      // A sum is in no index. So the database finds the few held jobs first, and does not read all jobs in their order.
+      // With `seq + 0` no index can serve the sort, so the database finds the few held jobs first instead of reading
+      // all jobs in order.
       [
         `SELECT id, name, sender, job_type, org_id, execution_id, runner_key, state, started_at, cancel_deadline, progress,
            ${LANE_NEEDS}
@@ -120,7 +121,7 @@ export class FleetTable {
     };
   }
 
-  /** The other gateways that live. */
+  /** Lists the other gateways that were seen after `since` and have an address. */
   async others(instance: string, since: number): Promise<{ instance: string; address: string }[]> {
     const [rows = []] = await this.database.run([
       'SELECT id AS instance, address FROM gateway_instances WHERE id <> :instance AND seen_at > :since AND address IS NOT NULL',
@@ -129,7 +130,7 @@ export class FleetTable {
     return rows.map((row) => fromRow(row));
   }
 
-  /** Pauses a machine, or lets it work again. Returns false if it is unknown. */
+  /** Pauses a runner, or resumes it if `pausedAt` is null. Returns false if the runner is unknown. */
   async pause(runnerKey: string, pausedAt: number | null): Promise<boolean> {
     const known = `SELECT runner_key FROM runner_links WHERE runner_key = :runner
       UNION SELECT 'device:' || device_id FROM runner_devices WHERE 'device:' || device_id = :runner`;
@@ -147,7 +148,7 @@ export class FleetTable {
     return rows.length > 0;
   }
 
-  /** The machines that get no work. */
+  /** Returns the keys of the runners that the operator has paused. */
   async paused(): Promise<Set<string>> {
     const [rows = []] = await this.database.run(['SELECT runner_key FROM runner_pauses']);
     return new Set(rows.map((row) => String(row['runner_key'])));

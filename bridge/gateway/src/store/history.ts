@@ -1,9 +1,9 @@
 /**
- * Pages of jobs, newest first. The cost of a page does not depend on the number of finished jobs: it reads a bounded
- * stretch of the indexes that fit the filter best, and applies the rest of the filter to those rows.
+ * Lists jobs page by page, newest first. The cost of a page does not depend on the number of finished jobs: the query
+ * reads a bounded range of the indexes that fit the filter best, and the rest of the filter is applied to those rows.
  *
- * These indexes are on `-seq`. So no other statement picks them by mistake, and no planner serves a rare state by
- * walking the primary key.
+ * These indexes are on `-seq`, so that no other statement uses them by mistake, and no planner looks for a rare state
+ * by scanning the primary key.
  */
 import { isTerminal, JOB_STATES, type JobState } from '../core/transitions.js';
 import type { Database } from './database.js';
@@ -13,7 +13,7 @@ const EXACT = ['executionId', 'name', 'runnerKey', 'orgId', 'jobType', 'task', '
 
 export interface JobFilter extends Readonly<Partial<Record<(typeof EXACT)[number], string | undefined>>> {
   readonly states: readonly JobState[];
-  /** Part of a name, id, job type, runner or error, in any case. */
+  /** A text to search for in the name, ids, job type, runner or error, ignoring case. */
   readonly find: string | undefined;
 }
 
@@ -42,7 +42,10 @@ export type ListedJob = Pick<
 
 const COLUMNS = `seq, id, name, state, lane, job_type, target, org_id, execution_id, runner_key, max_output_bytes,
   created_at, started_at, finished_at, cancel_reason, cancel_why, failure, sender_id, sender`;
-/** Filters with an index, the most selective first. A sender's page must read no job of another, or its cursor would tell. */
+/**
+ * The filters that have an index, the most selective first. A sender's page must read no job of another sender, because
+ * the cursor would reveal that job.
+ */
 const INDEXED = [
   ['executionId', 'execution_id'],
   ['senderId', 'sender_id'],
@@ -127,7 +130,7 @@ function matches(job: ListedJob, filter: JobFilter): boolean {
   return folded(texts.join('\n')).includes(folded(filter.find));
 }
 
-/** Names are often file names, which macOS decomposes. */
+/** Normalizes a text for searching. Names are often file names, which macOS stores in decomposed Unicode. */
 function folded(text: string): string {
   return text.normalize().toLowerCase();
 }

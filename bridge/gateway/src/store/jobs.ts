@@ -1,6 +1,6 @@
 /**
- * Jobs in the database: created, read, settled, cancelled, ended. Each method is one transaction. A message about a held
- * job changes it only under the guard; no result means that the sender does not hold it any more.
+ * Creates, reads, settles and cancels jobs in the database. A runner's message changes a held job only if `GUARD`
+ * matches, so an empty result means that the runner no longer holds the job.
  */
 import type { Lane } from '../core/routing.js';
 import type { JobEvent } from '../core/transitions.js';
@@ -31,13 +31,13 @@ export interface Ending {
 
 /** Queued jobs that the same runners match. */
 export interface QueuedGroup extends Pick<Job, 'lane' | 'maxOutputBytes'> {
-  /** How many of them have a client that is not known to be silent. */
+  /** The number of these jobs whose engine client is not known to be silent. */
   readonly wanted: number;
 }
 
 const IS_SILENT = `abandon_after_sec = ${ONLY_FOR_WAITING_WORK} AND coalesce(wanted_at, created_at) <= :since`;
 const ENDING = ', failure = coalesce(failure, :failure), result = :result, metrics = :metrics';
-/** Texts that each job needs are made once. */
+/** The statements that every job needs are built only once. */
 const CREATE = `INSERT INTO runner_jobs (id, idempotency_key, lane, execution_id, step_id, iteration, purpose, job_type, target,
     org_id, priority, timeout_sec, idle_timeout_sec, max_output_bytes, is_one_shot, max_attempts, created_at, requires,
     spec, name, avoid_runners, abandon_after_sec, sender_id, sender, state, attempt, lease_epoch)
@@ -66,7 +66,10 @@ const LOST = JSON.stringify({
   retryable: true,
 });
 
-/** A new job. Every field is written out: two objects of that size, spread into one, would take a hundred times as long. */
+/**
+ * Builds the record of a new job. The fields are listed one by one, because spreading two objects of this size takes a
+ * hundred times as long.
+ */
 function created(job: NewJob, seq: number): Job {
   return {
     id: job.id,
@@ -117,7 +120,7 @@ function created(job: NewJob, seq: number): Job {
   };
 }
 
-/** Values of a cancel for statements that need them. */
+/** The reason for a cancel, and the deadline for the runner's answer. */
 interface CancelCause {
   readonly reason: CancelReason;
   readonly why: string;
@@ -140,7 +143,7 @@ export class JobTable {
     return { job: fromRow(known?.[0] as Row), created: false };
   }
 
-  /** Moves a job to the target of this lane, if it is still queued. Returns the job as it is then. */
+  /** Moves a job to this lane and its target, if the job is still queued. Returns the job's current record. */
   async retarget(id: string, { id: lane, target }: Lane): Promise<Job> {
     const [, rows] = await this.database.run(
       [
@@ -162,7 +165,10 @@ export class JobTable {
     return rows?.[0] === undefined ? undefined : fromRow(rows[0]);
   }
 
-  /** Notes that these jobs are still wanted. Returns those that have not ended. `senderId` leaves out the jobs of others. */
+  /**
+   * Records a keepalive for these jobs, and returns those that have not ended. With `senderId`, only that sender's jobs
+   * count.
+   */
   async keepAlive(ids: readonly string[], now: number, senderId?: string): Promise<Set<string>> {
     const isOwn = senderId === undefined ? '' : 'AND sender_id = :senderId';
     const [rows = []] = await this.database.run([
@@ -202,7 +208,7 @@ export class JobTable {
     return rows.map((row) => fromRow(row));
   }
 
-  /** Cancels these held jobs and the queued ones of these lanes, as far as they are evictable and still silent. */
+  /** Cancels the held jobs `ids` and the queued jobs of `lanes`, if they are evictable and still have no keepalive. */
   async evict(
     ids: readonly string[],
     lanes: readonly string[],
@@ -219,7 +225,7 @@ export class JobTable {
     );
   }
 
-  /** Those of the listed jobs that have ended, or with `orStarted` at least started. */
+  /** Returns those of the listed jobs that have ended. With `orStarted`, jobs that have started count too. */
   async ended(ids: readonly string[], orStarted = false): Promise<string[]> {
     const [rows = []] = await this.database.run([
       `SELECT id FROM runner_jobs WHERE ${orStarted ? 'coalesce(started_at, finished_at)' : 'finished_at'} IS NOT NULL
@@ -230,8 +236,8 @@ export class JobTable {
   }
 
   /**
-   * The runner takes an offered job. Returns false if the offer is over. If the connection to the database broke, an
-   * earlier try may have succeeded.
+   * Records that the runner has accepted an offered job. Returns false if the offer is over. A job that is already
+   * running counts as accepted, because an earlier try may have committed just before the database connection broke.
    */
   async accept(hold: Hold, now: number): Promise<boolean> {
     const guard = this.#guard(hold, now);
@@ -273,7 +279,7 @@ export class JobTable {
     return moved(await this.database.run(...this.#cancelling('sender_id = :senderId', cause, { now, senderId })));
   }
 
-  /** Ends an execution: the reaper cancels its jobs. */
+  /** Marks an execution as ended, so that the reaper cancels its jobs. */
   async endExecution(id: string, now: number): Promise<void> {
     await this.database.run([
       'INSERT INTO ended_executions VALUES (:id, :now) ON CONFLICT (id) DO NOTHING',
@@ -281,7 +287,7 @@ export class JobTable {
     ]);
   }
 
-  /** Jobs of this gateway that somebody wants to stop. */
+  /** Lists the jobs that this gateway's runners hold and whose cancel is pending. */
   async cancelledHere(): Promise<Pick<Job, 'id' | 'cancelReason' | 'cancelDeadline'>[]> {
     const [rows = []] = await this.database.run([
       `SELECT id, cancel_reason, cancel_deadline FROM runner_jobs
@@ -291,7 +297,7 @@ export class JobTable {
     return rows.map((row) => fromRow(row));
   }
 
-  /** Handles a lost lease of one job, if it is over or `atOnce`. */
+  /** Applies the end of a job's lease if the lease has expired, or regardless of its time with `atOnce`. */
   async expire(id: string, now: number, atOnce = false): Promise<Moved[]> {
     const where = atOnce ? 'id = :job' : 'id = :job AND lease_expires_at <= :now';
     const values = { now, job: id };
@@ -304,7 +310,9 @@ export class JobTable {
     return moved(await this.database.run(...expiring('runner_key = :runner', values), closeOrphans({ now })));
   }
 
-  /** Ends what waited for an answer long enough: offers, cancels, the `complete` after a `close`. */
+  /**
+   * Applies the deadlines that have passed: for accepting an offer, answering a cancel, and `complete` after `close`.
+   */
   async passDeadlines(now: number): Promise<Moved[]> {
     return moved(
       await this.database.run(
@@ -316,7 +324,7 @@ export class JobTable {
     );
   }
 
-  /** One round of the reaper: lost leases, jobs of ended executions, sessions that are too old or idle. */
+  /** Runs one reaper round: expires leases, and cancels the jobs of ended executions and of old or idle sessions. */
   async reap(now: number, graceMs: number): Promise<Moved[]> {
     const values = { now };
     const deadline = now + graceMs;
@@ -344,7 +352,7 @@ export class JobTable {
     return { job: jobId, epoch, link, instance: this.instance, now };
   }
 
-  /** The first statement is for waiting jobs, the others are for held ones. */
+  /** Returns the statements that cancel the selected jobs: the first for queued jobs, the others for held ones. */
   #cancelling(where: string, cause: CancelCause, values: Readonly<Record<string, Value>>): Statement[] {
     const set = 'cancel_reason = :reason, cancel_why = :why, cancel_deadline = :deadline';
     const all = { ...values, ...cause };
@@ -378,7 +386,10 @@ function failing(job: string, failure: NewFailure, now: number): Statement[] {
   ];
 }
 
-/** The statements for lost leases: a session ends, a one-shot job is tried again while it may. */
+/**
+ * Returns the statements for expired leases. A session's job expires, and a one-shot job is retried if it has attempts
+ * left.
+ */
 function expiring(where: string, values: Readonly<Record<string, Value>>): Statement[] {
   const session = `is_one_shot = 0 AND cancel_deadline IS NULL AND ${where}`;
   const oneShot = `is_one_shot = 1 AND cancel_deadline IS NULL AND ${where}`;

@@ -1,7 +1,7 @@
 /**
- * Runners in the database: devices, organisations, used nonces, and the number of each runner's latest connection. That
- * number rises with each hello over all gateways. The epoch of a job cannot tell two connections of one runner apart,
- * so every write about a held job names the connection too.
+ * Stores devices, organisations, used nonces, and the number of each runner's latest connection (`link`). That number
+ * rises with each accepted hello at any gateway. A job's epoch cannot distinguish two connections of one runner, so
+ * every write about a held job also names the connection.
  */
 import type { RunnerIdentity } from '../core/routing.js';
 import type { Database, Row } from './database.js';
@@ -22,13 +22,13 @@ export interface Listed {
   readonly leaseEpoch: number;
 }
 
-/** A job that goes on with its runner's new connection. A cancelled one goes on only to its end. */
+/** A job that moves to its runner's new connection. A cancelled job moves too, so that the runner can end it. */
 export type Resumed = Pick<
   Job,
   'id' | 'leaseEpoch' | 'leaseExpiresAt' | 'sessionId' | 'timeoutSec' | 'cancelReason' | 'cancelDeadline'
 >;
 
-/** Why a connection must end. */
+/** The stored facts that show why a connection must be closed. */
 export interface Standing {
   readonly runnerKey: string;
   readonly link: number;
@@ -41,7 +41,7 @@ export interface Renewal extends Hold {
   readonly progress?: string | undefined;
 }
 
-/** A hello may be dated 120 s ahead, so nonces stay longer than the 240 s that the document asks for. */
+/** How long a used nonce is kept. It exceeds the specification's 240 s, because a hello may be dated 120 s ahead. */
 export const NONCE_KEPT_MS = 300_000;
 
 const DEVICE = `SELECT d.device_id, d.org_id, d.public_key, d.revoked_at, o.disabled_at
@@ -86,7 +86,7 @@ export class LinkTable {
     return rows?.[0] !== undefined;
   }
 
-  /** Like {@link useNonce}, but only reads. */
+  /** Whether the device has not used this nonce yet. Unlike {@link useNonce}, it writes nothing. */
   async isNewNonce(deviceId: string, nonce: string): Promise<boolean> {
     const [rows] = await this.database.run([
       'SELECT nonce FROM hello_nonces WHERE device_id = :deviceId AND nonce = :nonce',
@@ -102,15 +102,15 @@ export class LinkTable {
   }
 
   /**
-   * Gives a runner's new connection its number, and moves the listed jobs to it whose lease still runs. From then on no
-   * earlier connection can change them. The first number is the time, because the runner may have had a row that was
-   * removed. Numbers rise by one with each hello, so they never overtake the time.
+   * Numbers a runner's new connection, and moves to it the listed jobs whose leases are still valid. From then on no
+   * earlier connection can change those jobs. A runner's first number is the current time, because an earlier row of it
+   * may have been removed. Each hello adds one, so the numbers never overtake the time.
    *
-   * `leases` is for the time after an outage: then those that ended after `overAt` go on until `until`, because no gateway
-   * could write down that they were renewed.
+   * `leases` matters after an outage, in which no gateway could store renewals: a lease that expired after `overAt` is
+   * extended to `until`.
    *
-   * `replaces` is the {@link latest} number at the time of the hello. If the runner has connected again since, nothing
-   * changes and the number is 0. So the clocks of the gateways may differ.
+   * `replaces` is the {@link latest} number at the time of the hello. If the runner has reconnected since, nothing
+   * changes and the returned number is 0. This check works even if the gateways' clocks differ.
    */
   async open(
     { key }: RunnerIdentity,
@@ -156,7 +156,7 @@ export class LinkTable {
     return { link: Number(links?.[0]?.['link'] ?? 0), resumed: resumed.map((row) => fromRow(row)) };
   }
 
-  /** The runner reports that another host connected with its identity. */
+  /** Records a runner's report that another host has connected with its identity. */
   async noteSharedKey(runner: string, now: number): Promise<void> {
     await this.database.run([
       'UPDATE runner_links SET shared_key_at = :now WHERE runner_key = :runner',
@@ -164,7 +164,7 @@ export class LinkTable {
     ]);
   }
 
-  /** A connection is over. A newer one of the same runner is left alone. */
+  /** Records the end of a connection. If the runner has a newer connection, it stays marked as connected. */
   async closed(runnerKey: string, link: number, now: number): Promise<void> {
     await this.database.run(
       [
@@ -178,7 +178,10 @@ export class LinkTable {
     );
   }
 
-  /** Those of these connections that must end: their runner was revoked or disabled, or has a newer one. */
+  /**
+   * Returns those of these connections that must be closed, because the runner is revoked, its organisation is
+   * disabled, or it has a newer connection.
+   */
   async outdated(links: readonly { readonly key: string; readonly link: number }[]): Promise<Standing[]> {
     if (links.length === 0) return [];
     const [rows = []] = await this.database.run([
@@ -193,8 +196,8 @@ export class LinkTable {
   }
 
   /**
-   * Renews leases, all in one statement. Returns the renewed jobs. `notBefore` is now, or earlier after an outage: then
-   * leases that ended meanwhile go on, if nobody has touched their jobs.
+   * Renews the leases that end after `notBefore`, in one statement, and returns the ids of their jobs. After an outage,
+   * pass its start as `notBefore`, so that leases which expired meanwhile continue unless their jobs have changed.
    */
   async renew(renewals: readonly Renewal[], leaseEndsAt: number, notBefore: number): Promise<Set<string>> {
     const { rows, oneOf } = this.database.dialect;

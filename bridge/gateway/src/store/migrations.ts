@@ -1,9 +1,9 @@
 /**
- * The tables, as numbered migrations. A released migration never changes; a new need gets a new number. Several
- * gateways may start at once: the first one to write a number makes its tables, the others wait and see it done.
+ * Creates and upgrades the tables through numbered migrations. Never change a released migration; add a new one. If
+ * several gateways start at once, the first to insert a version number runs that migration, and the others wait for it.
  *
- * A heartbeat writes `lease_expires_at` and nothing else, and no index may hold that column. A renewal then touches no
- * index at all. Times are milliseconds since 1970.
+ * A heartbeat updates `lease_expires_at`, so no index may contain that column: a renewal must not have to update an
+ * index. Times are milliseconds since 1970.
  */
 import type { Database, Dialect, Statement } from './database.js';
 
@@ -13,7 +13,7 @@ const MIGRATIONS: readonly ((dialect: Dialect) => readonly string[])[] = [
     `CREATE TABLE lanes (
        id TEXT PRIMARY KEY, target TEXT NOT NULL, org_id TEXT NOT NULL, job_type TEXT NOT NULL,
        runtime_image_digest TEXT, fontset_version TEXT)`,
-    // A row that exists is a row that a claim can lock.
+    // An organisation has a row so that a claim can lock it.
     'CREATE TABLE organisations (id TEXT PRIMARY KEY, disabled_at BIGINT, pool_slots BIGINT)',
     `CREATE TABLE runner_jobs (
        seq ${serial}, id TEXT NOT NULL UNIQUE, idempotency_key TEXT NOT NULL UNIQUE, lane TEXT NOT NULL,
@@ -50,7 +50,7 @@ const MIGRATIONS: readonly ((dialect: Dialect) => readonly string[])[] = [
   ],
   () => [
     'ALTER TABLE runner_devices ADD COLUMN name TEXT',
-    // The end of its latest connection.
+    // When the device's latest connection ended.
     'ALTER TABLE runner_devices ADD COLUMN seen_at BIGINT',
     `CREATE TABLE invitations (
        code_hash TEXT PRIMARY KEY, org_id TEXT NOT NULL, expires_at BIGINT NOT NULL, used_at BIGINT, device_id TEXT)`,
@@ -108,9 +108,9 @@ const MIGRATIONS: readonly ((dialect: Dialect) => readonly string[])[] = [
   ],
 ];
 
-/** Brings the tables to this version. @throws {Error} when a newer gateway made them */
+/** Runs the missing migrations. @throws {Error} if a newer gateway has migrated the database */
 export async function migrate(database: Database, now: number): Promise<void> {
-  // Even `IF NOT EXISTS` needs the right to create, so look first.
+  // Check for the table first, because even `CREATE TABLE IF NOT EXISTS` needs the privilege to create.
   await versionOf(database).catch(() => createIfMissing(database));
   for (const [at, migration] of MIGRATIONS.entries()) {
     if ((await versionOf(database)) > at) continue;
@@ -118,7 +118,7 @@ export async function migrate(database: Database, now: number): Promise<void> {
     try {
       await database.run(['INSERT INTO schema_versions VALUES (:version, :now)', { version: at + 1, now }], ...steps);
     } catch (cause) {
-      // Another gateway may have made them meanwhile.
+      // Another gateway may have run this migration meanwhile.
       if ((await versionOf(database)) <= at) throw cause;
     }
   }
@@ -132,7 +132,7 @@ async function createIfMissing(database: Database): Promise<void> {
   const create: Statement = [
     'CREATE TABLE IF NOT EXISTS schema_versions (version BIGINT PRIMARY KEY, made_at BIGINT NOT NULL)',
   ];
-  // PostgreSQL reports a conflict when two create the same table at once. The second try finds it.
+  // PostgreSQL reports a conflict if two gateways create the table at once. The second try finds the table.
   await database.run(create).catch(() => database.run(create));
 }
 

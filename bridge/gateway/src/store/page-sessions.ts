@@ -1,4 +1,6 @@
-/** Who has logged in to the page, at any gateway of the database. Only hashes of the keys are kept. */
+/**
+ * Stores the dashboard's login sessions, which are valid at every replica. Only the hashes of their keys are stored.
+ */
 import { createHash } from 'node:crypto';
 import type { Database } from './database.js';
 
@@ -7,7 +9,7 @@ const hash = (key: string): string => createHash('sha256').update(key).digest('b
 export class PageSessionTable {
   constructor(private readonly database: Database) {}
 
-  /** Begins a session, and forgets those that are over. */
+  /** Starts a session, and removes the expired ones. */
   async begin(key: string, endsAt: number, now: number): Promise<void> {
     await this.database.run(
       ['DELETE FROM page_sessions WHERE ends_at <= :now', { now }],

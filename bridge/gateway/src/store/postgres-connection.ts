@@ -4,13 +4,13 @@ import pg from 'pg';
 
 /** A database that does not reply for this long counts as unavailable. */
 const REPLY_WITHIN_MS = 10_000;
-/** Shorter, so that the server cancels a slow statement before we give up its connection. */
+/** Shorter than `REPLY_WITHIN_MS`, so that the server cancels a slow statement before we drop its connection. */
 const STATEMENT_TIMEOUT_MS = 9_000;
 const CONNECT_WITHIN_MS = 5_000;
 const INT8 = 20;
 
-// Poolers refuse or drop start-up options, so these are set after connecting. Each statement has its index; the planner
-// would rather scan a small table, and keep that plan while the table grows.
+// Poolers refuse or drop start-up options, so these are set after connecting. Sequential scans are off because each
+// statement has an index, and the planner would otherwise scan a small table and keep that plan as the table grows.
 const SETTINGS = `SET statement_timeout = ${STATEMENT_TIMEOUT_MS}; SET enable_seqscan = off; SET jit = off;
   SET idle_in_transaction_session_timeout = ${REPLY_WITHIN_MS}`;
 
@@ -30,8 +30,8 @@ function urlPerHost(url: string): string[] {
 }
 
 /**
- * Connects to the first host that accepts writes, without changing a setting. A single host is asked too, because its
- * name may still lead to a demoted server, whose readers would miss the latest commits.
+ * Connects to the first host that accepts writes, and changes no setting. Even a single host is checked, because its
+ * name may still resolve to a demoted server, which would miss the latest commits.
  */
 export async function dial(url: string): Promise<PostgresConnection> {
   let failure: unknown;
@@ -47,16 +47,16 @@ export async function dial(url: string): Promise<PostgresConnection> {
       keepAlive: true,
     });
     client.setTypeParser(INT8, Number);
-    // Its queries fail too. Without a listener a broken connection would end the process.
+    // Without a listener, a broken connection would crash the process. The pending queries report the error anyway.
     client.on('error', () => undefined);
     try {
       await client.connect();
       if (await acceptsWrites(client)) return { client, socket };
       failure ??= new Error(`${client.host} is read-only`);
-      // A pooler would return the same server connection next time. It closes one that is left in a transaction.
+      // Leave a transaction open, so that a pooler closes this read-only server connection instead of reusing it.
       await client.query('BEGIN').catch(() => undefined);
     } catch (cause) {
-      // A server's refusal says more than another host's silence.
+      // Prefer a server's own error, which is more informative than another host's connection failure.
       if (!(failure instanceof pg.DatabaseError)) failure = cause;
     }
     socket.destroy();

@@ -15,7 +15,9 @@ const FIX_BY_CODE: Readonly<Record<string, string>> = {
     'to create or upgrade its tables, the user must own them, in a schema that exists: GRANT USAGE, CREATE ON SCHEMA name TO user',
   '42P07': 'another application has a table of this name; keep ours apart with --database-schema reelhost',
 };
-/** Faults that waiting does not fix, although `pg` or a pooler reports them like a lost connection. */
+/**
+ * Matches configuration errors, which a retry cannot fix although `pg` or a pooler reports them like a lost connection.
+ */
 const SETUP_FAULT =
   /certificate|password|authentication|no such (?:database|user)|startup parameter|support SSL|Invalid URL|, open '/i;
 
@@ -51,7 +53,9 @@ export async function checkPostgres(url: string, schema: string | undefined): Pr
   );
 }
 
-/** `pg` reads the files that the URL names, whatever their size. It also reports those that cannot be read. */
+/**
+ * Rejects oversized TLS files, because `pg` would read them whatever their size. `pg` itself reports unreadable ones.
+ */
 function checkTlsFiles(url: string): void {
   const query = new URLSearchParams(/\?(.*)/s.exec(url)?.[1]);
   for (const file of ['sslrootcert', 'sslcert', 'sslkey'].flatMap((key) => query.getAll(key))) {
@@ -59,7 +63,7 @@ function checkTlsFiles(url: string): void {
   }
 }
 
-/** A transaction pooler gives two clients one server process, or one client several. */
+/** Whether each client keeps its own server process. A transaction pooler shares or switches the processes. */
 async function keepsSessions(first: pg.Client, second: pg.Client): Promise<boolean> {
   const owners = new Map<number, pg.Client>();
   for (const client of [first, first, second, second, first, second]) {
@@ -70,7 +74,7 @@ async function keepsSessions(first: pg.Client, second: pg.Client): Promise<boole
   return owners.size === 2;
 }
 
-/** It looks first, because even `IF NOT EXISTS` needs the right to create. */
+/** Creates a missing schema. It checks first, because even `IF NOT EXISTS` needs the privilege to create. */
 async function createSchema(client: pg.Client, schema: string): Promise<void> {
   const exists = async (): Promise<boolean> =>
     (await client.query('SELECT 1 FROM pg_namespace WHERE nspname = $1', [schema])).rowCount === 1;
@@ -81,7 +85,7 @@ async function createSchema(client: pg.Client, schema: string): Promise<void> {
   });
 }
 
-/** What to append to the message of an error at the start. Empty if no fix is known. */
+/** Returns the hint to append to a start-up error's message, or an empty string if there is none. */
 export function fixFor(error: unknown): string {
   if (error instanceof DatabaseAway) return '; start the gateway again when its database is up';
   const fix = error instanceof pg.DatabaseError ? FIX_BY_CODE[error.code ?? ''] : undefined;

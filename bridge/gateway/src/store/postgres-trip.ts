@@ -1,12 +1,12 @@
 /**
- * One round trip to PostgreSQL: statements that are committed together. The client is in pipeline mode, so BEGIN, the
- * statements and COMMIT all leave before the first reply. After an error the server turns that COMMIT into a rollback.
+ * Runs a transaction in one round trip to PostgreSQL. The client is in pipeline mode, so BEGIN, the statements and
+ * COMMIT are all sent before the first reply. After an error the server turns that COMMIT into a rollback.
  */
 import { randomBytes } from 'node:crypto';
 import type pg from 'pg';
 import type { Row, Statement } from './database.js';
 
-/** A statement as PostgreSQL wants it: it counts parameters, ours name them. */
+/** A statement whose named parameters are converted to PostgreSQL's numbered ones. */
 interface Prepared {
   readonly name: string;
   readonly text: string;
@@ -14,10 +14,10 @@ interface Prepared {
   readonly members: readonly string[];
 }
 
-/** A connection with what it has prepared. */
+/** A connection and its prepared statements. */
 export class PreparedClient {
   readonly #prepared = new Map<string, Prepared>();
-  /** If a pooler ever mixes connections, a name is unknown there rather than another statement's. */
+  /** A random prefix for statement names, so that a pooler that mixes connections cannot run the wrong statement. */
   readonly #prefix = `s${randomBytes(6).toString('hex')}_`;
   #names = 0;
 
@@ -39,7 +39,7 @@ export class PreparedClient {
     return (isOne ? results : results.slice(1, -1)).map(({ rows }) => rows);
   }
 
-  /** Names a statement. `isNew`: the server must prepare it first. */
+  /** Returns the prepared form of a statement, with its name. `isNew` is true at the first use on this connection. */
   prepare(source: string): { readonly prepared: Prepared; readonly isNew: boolean } {
     const known = this.#prepared.get(source);
     if (known !== undefined) return { prepared: known, isNew: false };
@@ -54,7 +54,7 @@ export class PreparedClient {
     return { prepared, isNew: true };
   }
 
-  /** The next time the statement gets another name. @deprecated `pg` tracks what the server has prepared. */
+  /** Drops a statement, which gets a new name at its next use. @deprecated `pg` tracks what the server has prepared. */
   forget(source: string): void {
     this.#prepared.delete(source);
   }

@@ -1,9 +1,9 @@
 /**
- * The PostgreSQL driver. A transaction leaves in one piece, its end included, and takes one trip. So none stays open
- * while this process works, waits or stands still.
+ * Implements `Database` for PostgreSQL. A transaction is sent in one piece, including its COMMIT, so none stays open
+ * while this process is busy or stalled.
  *
- * One connection writes. Transactions that come while it is at work share a COMMIT: a busy gateway needs fewer of them,
- * and its own transactions never wait for each other's locks. The other connections read.
+ * One connection writes, and the others read. Transactions that arrive while the writer is busy share a COMMIT, so a
+ * busy gateway needs fewer commits, and its own transactions never wait for each other's locks.
  */
 import type { Socket } from 'node:net';
 import pg from 'pg';
@@ -26,37 +26,41 @@ const DIALECT: Dialect = {
 
 const WRITER = 0;
 const CONNECTIONS = 4;
-/** Transactions that share a COMMIT. */
+/** The maximum number of transactions that share a COMMIT. */
 const MOST_TOGETHER = 64;
-/** While the server commits one group, the next one is on its way. */
+/** The number of groups of transactions in flight. While the server commits one, the next is already on its way. */
 const GROUPS = 2;
 const MOST_TRIES = 5;
-/** A server that stands still never answers our goodbye. */
+/** The time limit for closing the connections, because a stalled server never answers. */
 const GOODBYE_WITHIN_MS = 2_000;
 
 /**
- * Errors after which a transaction gets another turn. 40: it conflicts with one of another gateway. The others: it came
- * behind a transaction that failed before the server had prepared a statement of both.
+ * The SQLSTATEs after which a transaction is retried at once. Class 40 is a conflict with another gateway. The others
+ * occur if an earlier transaction failed before the server had prepared a statement that both use.
  */
 const NEXT_TURN = '40...|26000|42P05';
-/** Errors that pass: of the connection, resources, operator intervention, system, and those above. */
+/** The transient SQLSTATEs, including errors of the connection, resources, operator intervention and the system. */
 const PASSING = new RegExp(`^(?:08|53|57|58|25P03|25006|0A000|${NEXT_TURN})`);
 /**
- * Errors that end with a new connection. 25006: the server only reads, because another one has taken its place. 0A000: a
- * newer gateway has changed a table whose rows this connection has prepared to read.
+ * The SQLSTATEs that reconnecting fixes. 25006: the server has become read-only after a failover. 0A000: a newer
+ * gateway has changed a table that a prepared statement of this connection reads.
  */
 const OUTDATED = /^(?:25006|0A000)$/;
 const GETS_NEXT_TURN = new RegExp(`^(?:${NEXT_TURN})$`);
 /** Errors of one statement. The connection still works, and nothing was written. */
 const OF_ONE = new RegExp(`^(?:57014|${NEXT_TURN})$`);
-/** New tables and indexes. In a large database they take long, and a limit would stop each start at the same place. */
+/**
+ * Matches the statements that build tables and indexes. They are exempt from the usual time limit, because in a large
+ * database they would exceed it at every start.
+ */
 const BUILDS = /^(?:CREATE|ALTER) /;
 const BUILT_WITHIN_MS = 24 * 3600 * 1_000;
-/** For this transaction only. */
+/** Disables the statement timeout for the current transaction. */
 const TAKE_TIME: Statement = ["SELECT set_config('statement_timeout', '0', TRUE)"];
 /**
- * A server without its synchronous standby answers reads and holds every commit, even after the client has left. The
- * row is always the same, so only the first probe stays there: later ones wait for its lock, and time out.
+ * Tests whether writes commit. A server without its synchronous standby answers reads but blocks every commit, even
+ * after the client has left. All probes update one row, so only the first stays blocked on the server: later ones wait
+ * for its lock, and time out.
  */
 const PROBE_WRITE: Statement = ['UPDATE schema_versions SET made_at = made_at WHERE version = 1'];
 const NOT_PERMITTED = '42501';
@@ -69,7 +73,7 @@ interface Waiting {
   readonly reject: (cause: unknown) => void;
 }
 
-/** What is sent in this turn leaves in one piece. Otherwise each statement would cost a system call and wake the server. */
+/** Combines the writes of this tick into one. Otherwise each statement would cost a system call and wake the server. */
 function inOnePiece(socket: Socket | undefined): void {
   socket?.cork();
   process.nextTick(() => socket?.uncork());
@@ -79,7 +83,7 @@ function codeOf(error: unknown): string | undefined {
   return error instanceof pg.DatabaseError ? error.code : undefined;
 }
 
-/** Wraps a transient error in {@link DatabaseAway}. One without an SQLSTATE is the connection's: refused, broken or silent. */
+/** Wraps a transient error in {@link DatabaseAway}. An error without an SQLSTATE counts as a connection failure. */
 export function classify(cause: unknown): unknown {
   const state = codeOf(cause);
   if (state !== undefined && !PASSING.test(state)) return cause;
@@ -113,7 +117,7 @@ export function openPostgres(url: string, schema?: string): Database {
     return connected;
   };
 
-  /** What is under way on the connections fails. New ones take their place. */
+  /** Destroys all connections, which fails their pending queries. Later queries open new connections. */
   const breakConnections = (): void => {
     for (const one of clients) one?.then((client) => sockets.get(client)?.destroy()).catch(() => undefined);
     clients.fill(undefined);
@@ -133,17 +137,17 @@ export function openPostgres(url: string, schema?: string): Database {
       if (!statements.some(([text]) => BUILDS.test(text))) return await connection.run(statements);
       return (await connection.run([TAKE_TIME, ...statements], BUILT_WITHIN_MS)).slice(1);
     } catch (cause) {
-      // After a failover all connections are silent. Otherwise each would wait out its own time limit.
+      // After a failover no connection answers. Drop them all, or each would wait for its own timeout.
       const isSilent = (cause as Error).message === 'Query read timeout';
       if (isSilent || OUTDATED.test(codeOf(cause) ?? '')) breakConnections();
       const failure = classify(cause);
-      // Each waiting write would take another time limit, and the replies to heartbeats wait for those writes.
+      // Fail the queued writes too. Each would wait for another timeout, and delay the replies to heartbeats.
       if (isSilent) for (const { reject } of waiting.splice(0)) reject(failure);
       throw failure;
     }
   };
 
-  /** A transaction may lose its turn by the fault of another one. It gets the next. */
+  /** Runs one transaction, and retries it if it failed because of another transaction. */
   const alone = async (at: number, statements: readonly Statement[]): Promise<Row[][]> => {
     for (let tries = 1; ; tries += 1) {
       try {
@@ -158,7 +162,7 @@ export function openPostgres(url: string, schema?: string): Database {
   const writeAlone = async ({ statements, resolve, reject }: Waiting): Promise<void> =>
     await alone(WRITER, statements).then(resolve, reject);
 
-  /** Writes transactions with one COMMIT. If one of them is at fault, each gets its own. */
+  /** Writes transactions with one COMMIT. If one of them fails, each is retried separately. */
   const writeTogether = async (group: readonly Waiting[]): Promise<void> => {
     try {
       const rows = await attempt(
@@ -167,7 +171,7 @@ export function openPostgres(url: string, schema?: string): Database {
       );
       for (const { statements, resolve } of group) resolve(rows.splice(0, statements.length));
     } catch (cause) {
-      // Without an answer nobody knows whether they were committed.
+      // If the connection failed, the group may have been committed, so it must not be retried here.
       const isLost = cause instanceof DatabaseAway && !OF_ONE.test(codeOf(cause.cause) ?? '');
       if (isLost) for (const { reject } of [...group, ...waiting.splice(0)]) reject(cause);
       else await Promise.all(group.map(writeAlone));
@@ -191,7 +195,7 @@ export function openPostgres(url: string, schema?: string): Database {
       waiting.push({ statements, resolve, reject });
       if (groups === GROUPS) return;
       groups += 1;
-      // What else arrives in this round of the event loop comes along.
+      // Defer the write, so that the other transactions of this event loop iteration join the group.
       setImmediate(() => void writeAll());
     });
   };
@@ -201,7 +205,7 @@ export function openPostgres(url: string, schema?: string): Database {
     run,
     checkWritable: async () => {
       await run(PROBE_WRITE).catch((cause: unknown) => {
-        // A role may lack this right, which no other statement needs. Its outage must end all the same.
+        // Ignore a missing privilege, which no other statement needs. Otherwise the outage would never end.
         if (codeOf(cause) !== NOT_PERMITTED) throw cause;
       });
     },

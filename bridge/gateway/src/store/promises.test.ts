@@ -182,7 +182,7 @@ function newJob(id: number, execution: number, isOneShot: boolean, createdAt: nu
   };
 }
 
-test('hold after any events, also with runners and gateways that are late [RB-JOB-01] [RB-FEN-01] [RB-SES-04]', async () => {
+test('invariants hold after any events, even with stale runners and gateways [RB-JOB-01] [RB-FEN-01] [RB-SES-04]', async () => {
   const seen = new Set<string>();
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 60 }), async (steps) => {

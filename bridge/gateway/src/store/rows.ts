@@ -1,4 +1,4 @@
-/** The rows of the tables as objects, and the pieces of SQL that several statements share. */
+/** Defines the row types, and the SQL fragments that several statements share. */
 import type { Lane, Target } from '../core/routing.js';
 import { taskOf } from '../core/task-ops.js';
 import { isTerminal, type JobEvent, type JobState, moveOf } from '../core/transitions.js';
@@ -7,7 +7,7 @@ import type { Row, Statement, Value } from './database.js';
 /** The reason of a cancel (`cancel.reason`). */
 export type CancelReason = 'user' | 'execution_ended' | 'lease_lost' | 'revoked' | 'shutdown';
 
-/** What the engine asks for, checked and complete. `requires` and `spec` are JSON texts. */
+/** A validated job request with its defaults filled in. `requires` and `spec` are JSON texts. */
 export interface NewJob {
   readonly id: string;
   readonly idempotencyKey: string;
@@ -31,16 +31,19 @@ export interface NewJob {
   readonly requires: string;
   readonly spec: string;
   readonly name?: string | null;
-  /** JSON text. */
+  /** The ids of the runners that must not get the job, as JSON text. */
   readonly avoidRunners?: string | null;
   /** The job is cancelled after this long without a keepalive. See also {@link ONLY_FOR_WAITING_WORK}. */
   readonly abandonAfterSec?: number | null;
-  /** The id and the name of its sender. A job of the operator has neither. */
+  /** The id and the name of the job's sender. A job of the operator has neither. */
   readonly senderId?: string | null;
   readonly sender?: string | null;
 }
 
-/** As `abandonAfterSec`: a job without keepalives ends only if other work waits. Older replicas read it as "never". */
+/**
+ * The value of `abandonAfterSec` that cancels a job without keepalives only if other work waits. Older replicas read it
+ * as "never".
+ */
 export const ONLY_FOR_WAITING_WORK = 0;
 
 /** One job. Times are milliseconds since 1970. `failure`, `result`, `metrics` and `progress` are JSON texts. */
@@ -74,12 +77,12 @@ export interface DetailedJob extends Job {
   readonly failureCount: number;
 }
 
-/** Whether a job's `failure` says that the owner of its host took the host back. That is nobody's fault. */
+/** Whether a job's `failure` is a hand-back by the host's owner, which counts as nobody's fault. */
 export function isHandedBack(failure: string | null | undefined): boolean {
   return failure != null && (JSON.parse(failure) as { readonly code?: unknown }).code === 'handed_back';
 }
 
-/** What a runner is told of its new job, and when the offer ends. */
+/** The fields of a job that its `assign` message needs, and the offer's deadlines. */
 export type Offered = Pick<
   Job,
   | 'id'
@@ -102,7 +105,7 @@ export type Offered = Pick<
 
 const camels = new Map<string, string>();
 
-/** A row with its columns in camel case. */
+/** Converts a row's column names to camel case. */
 export function fromRow<T>(row: Row): T {
   const made: Record<string, unknown> = {};
   for (const [column, value] of Object.entries(row)) {
@@ -120,7 +123,10 @@ export function laneFromRow<T extends Lane>({ needs, ...row }: Row): T {
   return fromRow(typeof needs === 'string' ? { ...row, needs: JSON.parse(needs) } : row);
 }
 
-/** A column for {@link withTask}. The lane has the job's `requires.ops` without its other `requires`, which may be large. */
+/**
+ * The column that {@link withTask} reads. It takes `requires.ops` from the lane, because the job's `requires` may be
+ * large.
+ */
 export const LANE_NEEDS = '(SELECT needs FROM lanes WHERE lanes.id = lane) AS needs';
 
 /** A job's row with the name of its task in place of {@link LANE_NEEDS}. */
@@ -128,17 +134,17 @@ export function withTask<T>({ needs, ...row }: Row): T {
   return fromRow({ ...row, task: typeof needs === 'string' ? taskOf({ needs: JSON.parse(needs) }) : null });
 }
 
-/** The states of a job that a runner has. */
+/** The SQL list of the states in which a job is assigned to a runner. */
 export const HELD = "('Assigned', 'Running')";
 
 /**
- * Whoever writes about a held job proves that it is still his: same epoch, same gateway, same connection, lease running.
- * A replica that stood still, or a runner that came back elsewhere, changes nothing.
+ * The fencing condition for writes about a held job: the epoch, gateway and connection must match, and the lease must
+ * be valid. A stalled replica, or a runner's earlier connection, therefore changes nothing.
  */
 export const GUARD =
   'id = :job AND lease_epoch = :epoch AND gateway_instance = :instance AND link = :link AND lease_expires_at > :now';
 
-/** One job in the hands of one connection. */
+/** Identifies a job's assignment to one connection: the job, its lease epoch and the connection's number. */
 export interface Hold {
   readonly jobId: string;
   readonly epoch: number;
@@ -150,8 +156,8 @@ const BACK_IN_QUEUE =
   ', lease_expires_at = NULL, runner_key = NULL, gateway_instance = NULL, link = NULL, session_id = NULL, started_at = NULL, complete_due_at = NULL';
 
 /**
- * The statement that applies one event of the table to all jobs that `where` selects. Needs `:now` when the jobs end.
- * Returns the jobs as they are then.
+ * Builds the statement that applies an event to the jobs that `where` selects, and returns their new rows. The
+ * statement needs `:now` if the event ends the jobs.
  */
 export function moveText(event: JobEvent, where: string, set = ''): string {
   const { from, to } = moveOf(event);
@@ -159,7 +165,7 @@ export function moveText(event: JobEvent, where: string, set = ''): string {
   const states = from.map((state) => `'${state}'`).join(', ');
   // SQLite uses a partial index only if a statement repeats its condition word for word.
   const index = from.includes('Queued') ? 'finished_at IS NULL' : `state IN ${HELD}`;
-  // Only a cancel with a report gives an unfinished job a failure.
+  // An unfinished job has a failure only if its engine client reported one. Such a job ends as Failed.
   const state = to === 'Cancelled' ? "CASE WHEN failure IS NULL THEN 'Cancelled' ELSE 'Failed' END" : `'${to}'`;
   return `UPDATE runner_jobs SET state = ${state}, answer_by = NULL${more}${set}
     WHERE ${index} AND state IN (${states}) AND ${where}
@@ -171,8 +177,8 @@ export type Moved = Pick<Job, 'id' | 'state' | 'lane' | 'executionId' | 'runnerK
   Partial<Pick<Job, 'failure'>>;
 
 /**
- * Closes the sessions whose job is in nobody's hands any more. It belongs at the end of each transaction that may end
- * jobs or return them to the queue. `which` narrows the sessions.
+ * Returns the statement that closes the sessions whose job no runner holds. Put it at the end of each transaction that
+ * may end or requeue jobs. `which` is a further condition on the sessions.
  */
 export function closeOrphans(values: Readonly<Record<string, Value>>, which = 'TRUE'): Statement {
   return [orphansText(which), values];

@@ -1,11 +1,11 @@
 /**
- * Senders in the database. A row begins as an invitation and gets the hash of a token when somebody joins with it. These
- * invitations are apart from those of runners, so a replica of 0.6.0 cannot pair a runner with one.
+ * Stores senders. A row begins as an invitation, and gets the hash of a token when the sender joins. These invitations
+ * are stored apart from those of runners, so that a replica of 0.6.0 cannot pair a runner with one.
  */
 import type { Database } from './database.js';
 import { fromRow, HELD } from './rows.js';
 
-/** Whom a sender's token stands for. */
+/** The identity that a sender's token authenticates. */
 export interface Sender {
   readonly id: string;
   readonly name: string;
@@ -14,9 +14,9 @@ export interface Sender {
 
 /** Times are milliseconds since 1970. */
 export interface StoredSender extends Sender {
-  /** The end of its invitation. */
+  /** When the sender's invitation expires. */
   readonly expiresAt: number;
-  /** Null until it has joined. */
+  /** Null until the sender has joined. */
   readonly tokenHash: string | null;
   readonly joinedAt: number | null;
   readonly revokedAt: number | null;
@@ -27,7 +27,9 @@ const COLUMNS = 'id, name, org_id, expires_at, token_hash, joined_at, revoked_at
 export class SenderTable {
   constructor(private readonly database: Database) {}
 
-  /** Replaces an unused invitation of this name. Returns false if an active sender has the name. */
+  /**
+   * Stores an invitation, which replaces an unused one of this name. Returns false if an active sender has the name.
+   */
   async invite(sender: Sender, codeHash: string, expiresAt: number): Promise<boolean> {
     const values = { ...sender, codeHash, expiresAt };
     const [, added = []] = await this.database.run(
@@ -41,7 +43,7 @@ export class SenderTable {
     return added.length > 0;
   }
 
-  /** The sender of an invitation, also of a used one. */
+  /** Returns the sender of an invitation, even a used one. */
   async invitedBy(codeHash: string): Promise<StoredSender | undefined> {
     const [rows] = await this.database.run([
       `SELECT ${COLUMNS} FROM senders WHERE code_hash = :codeHash`,
@@ -50,7 +52,7 @@ export class SenderTable {
     return rows?.[0] === undefined ? undefined : fromRow(rows[0]);
   }
 
-  /** Gives an open invitation its token. Only the first use changes anything. */
+  /** Stores the token's hash, if the invitation is still valid and unused. */
   async accept(codeHash: string, tokenHash: string, now: number): Promise<void> {
     await this.database.run([
       `UPDATE senders SET token_hash = :tokenHash, joined_at = :now
@@ -64,7 +66,7 @@ export class SenderTable {
     return rows?.[0] === undefined ? undefined : fromRow(rows[0]);
   }
 
-  /** All of them in the order of their invitations, including the revoked and the invited. */
+  /** Lists all senders in the order of their invitations, including those that are revoked or have not joined. */
   async list(): Promise<StoredSender[]> {
     const [rows = []] = await this.database.run([`SELECT ${COLUMNS} FROM senders ORDER BY expires_at, name`]);
     return rows.map((row) => fromRow(row));
@@ -79,7 +81,9 @@ export class SenderTable {
     return rows?.[0] === undefined ? undefined : fromRow(rows[0]);
   }
 
-  /** `hasJobs`: the sender has an unfinished job that nobody has cancelled yet. */
+  /**
+   * Lists the revoked senders. `hasJobs` is true if the sender has an unfinished job that is not being cancelled yet.
+   */
   async revoked(): Promise<{ id: string; hasJobs: boolean }[]> {
     const [rows = []] = await this.database.run([
       `SELECT id, CASE WHEN EXISTS (SELECT 1 FROM runner_jobs WHERE state = 'Queued' AND sender_id = senders.id)

@@ -1,11 +1,11 @@
 /**
- * Sessions in the database: which gateway serves them, and the op that a session runs. The op's arguments are never
- * written, because they hold presigned URLs. Its id is enough to refuse a second op after a restart.
+ * Stores the state of sessions, including the id of the running op. An op's arguments are never stored, because they
+ * contain presigned URLs. The id is enough to refuse a second op after a restart.
  */
 import type { Database, Row } from './database.js';
 import { fromRow, GUARD, HELD, type Hold, type Job } from './rows.js';
 
-/** Where a session is served, and whether it still can be. */
+/** Which gateway serves a session, and whether the session is still open. */
 export interface Route {
   readonly sessionId: string;
   readonly jobId: string;
@@ -19,7 +19,9 @@ export interface Route {
   readonly address: string | null;
 }
 
-/** Whether an op may run: `mine` means yes. Otherwise another op runs, or the session belongs to nobody here. */
+/**
+ * `mine`: the op may run. `busy`: another op is running. `gone`: the session is closed, or this connection has lost it.
+ */
 export type OpStart =
   | { readonly kind: 'mine' }
   | { readonly kind: 'busy'; readonly opId: string }
@@ -44,7 +46,7 @@ export class SessionTable {
     return rows.map((row) => fromRow(row));
   }
 
-  /** Notes the op that the session runs from now on. The same op may begin again. */
+  /** Records the session's running op. Repeating the call for the same op is allowed. */
   async beginOp(hold: Hold, sessionId: string, opId: string, now: number): Promise<OpStart> {
     const values = { ...this.#guard(hold, now), session: sessionId, op: opId };
     const [begun, known] = await this.database.run(
@@ -62,8 +64,8 @@ export class SessionTable {
   }
 
   /**
-   * The runner has answered an op, perhaps in an earlier try. False if another op runs, or the session is not in this
-   * runner's hands.
+   * Records that an op has ended, and may be repeated. Returns false if another op is running, or if this connection no
+   * longer holds the session.
    */
   async endOp(hold: Hold, sessionId: string, opId: string, now: number): Promise<boolean> {
     const [rows] = await this.database.run([
@@ -75,7 +77,7 @@ export class SessionTable {
     return rows?.[0] !== undefined;
   }
 
-  /** The engine's `close` succeeded. The runner's `complete` is due at `completeDueAt`. */
+  /** Closes a session after its `close` op has succeeded. The runner's `complete` is due at `completeDueAt`. */
   async close(hold: Hold, sessionId: string, now: number, completeDueAt: number): Promise<void> {
     const values = { ...this.#guard(hold, now), session: sessionId, due: completeDueAt };
     await this.database.run(

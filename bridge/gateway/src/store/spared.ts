@@ -1,9 +1,11 @@
-/** A database that nobody asks while it is away. All requests fail at once then, and do not wait for its time limits. */
+/**
+ * Puts a database behind a circuit breaker. During an outage, requests fail at once instead of waiting for timeouts.
+ */
 import { type Database, DatabaseAway, type Dialect, type Row, type Statement } from './database.js';
 
 export class SparedDatabase implements Database {
   isAway = false;
-  /** It is away only for writers. */
+  /** Whether the outage affects only writes, so that reads are still passed on. */
   isLocked = false;
 
   constructor(private readonly database: Database) {}
@@ -18,7 +20,7 @@ export class SparedDatabase implements Database {
     return await this.database.run(...statements);
   }
 
-  /** Finds out whether it is back. @throws {DatabaseAway} */
+  /** Checks that the database is available again, bypassing the circuit breaker. @throws {DatabaseAway} */
   async probe(): Promise<void> {
     await this.database.run(['SELECT 1 AS one']);
     await this.database.checkWritable?.();

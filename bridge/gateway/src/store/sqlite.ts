@@ -1,6 +1,7 @@
 /**
- * The SQLite driver. Several gateways on one computer may share the file: writers take turns. A commit is flushed before
- * it is confirmed. It works at once, so its promises resolve before any timer or socket has a turn.
+ * Implements `Database` for SQLite. Several gateways on one computer may share the file, and write in turns. A commit
+ * is flushed before it is confirmed, unless it is marked `unflushed`. The driver is synchronous, so its promises
+ * resolve before any timer or socket event runs.
  */
 import { chmodSync } from 'node:fs';
 import { setSqliteFlush } from '@reelhost/daemon/platform';
@@ -30,7 +31,7 @@ function classify(cause: unknown): unknown {
   return new Away(`SQLite: ${cause.message} (${cause.code})`, { cause });
 }
 
-/** Long enough to get a turn between the writes of other gateways. */
+/** How long `checkWritable` waits for the lock, which is enough to get a turn between other gateways' writes. */
 const CHECK_WAIT_MS = 50;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * All that gateways keep. The database is the truth: a gateway may end at any time, and another one goes on. Every method
- * of the tables is one transaction.
+ * Opens the tables that hold the gateways' state. The database is the source of truth, so a gateway may stop at any
+ * time and another one can continue its work.
  */
 import { Queue } from './claims.js';
 import type { Database } from './database.js';
@@ -35,7 +35,7 @@ export class Store {
     readonly database: Database,
     readonly instance: string,
     slotsPerOrg: number,
-    /** Signs job tokens. All gateways of a database share it. */
+    /** The key that signs job tokens. All gateways of a database share it. */
     readonly tokenKey: Uint8Array,
   ) {
     this.jobs = new JobTable(database, instance);
@@ -52,7 +52,7 @@ export class Store {
   }
 
   /**
-   * Makes or updates the tables. `instance` is new at each start of a gateway.
+   * Creates or migrates the tables. `instance` must be new at each start of a gateway.
    * @throws {DatabaseAway} or another error if the database cannot be used
    */
   static async open(database: Database, instance: string, slotsPerOrg: number, now: number): Promise<Store> {
