@@ -65,7 +65,7 @@ export interface PauseEffect {
   readonly handedBack: readonly NamedJob[];
   /** Jobs that the pause has failed: Bencher's, and those of a gateway that had no time left for a pause. */
   readonly failed: readonly NamedJob[];
-  /** How many relayed model requests the pause has ended. */
+  /** How many relayed model requests the pause has ended. It can miss one that the bridge had not yet reported. */
   readonly abortedModelRequests: number;
   /** Jobs that are cancelled or handed back, and that their executors have not stopped yet. */
   readonly stopping: number;

@@ -49,7 +49,7 @@ export class ExecutorLink {
   }
 
   /**
-   * Calls `open` until it succeeds.
+   * Calls `open` until it succeeds. A stop does not interrupt a repeated `open`, so `up` may have to kill the executor.
    * @returns false if a signal has ended the executor before
    * @throws the first failure, unless `up` started this process
    */

@@ -1,6 +1,7 @@
 /**
  * Decides how long a job command waits for a broker that is running but slow to reply, as on a slow disk. The limit
  * applies to the handshake and to each reply. A user's own `--timeout` shortens it, and so does the end of the host.
+ * A command's own writes to a stalled state disk have neither a limit nor a notice.
  */
 import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import type { BrokerClient, ClientOptions } from '@reelhost/sdk';

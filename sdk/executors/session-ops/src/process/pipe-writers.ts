@@ -4,6 +4,7 @@
  *
  * Order of events: all other processes stop → each writer blocks on its full pipe, or is stopped after BLOCK_WITHIN_MS →
  * the tree counts as suspended → a blocked writer is stopped after all if it leaves its write or uses the CPU.
+ * So a writer can still lose data if it is slow, has busy threads, or handles SIGCHLD.
  *
  * Only /proc is read, and no link in it is followed, because its target may lie on a hung mount.
  */
