@@ -198,7 +198,10 @@ export class Placement {
     return (await this.afterFailure({ type: 'runnerLacks' }, failure, { ...this.#order, requires })) === 'moved';
   }
 
-  /** Looks for a runner that could start a blocked task, and returns the function that moves the task there. */
+  /**
+   * Looks for a runner that could start a blocked task, and returns the function that moves the task there. The client
+   * learns of a start a few seconds late, so a task that starts just before the move is cancelled and runs again.
+   */
   async findIdle(why: string): Promise<(() => Promise<void>) | undefined> {
     const decision = this.#decide({ type: 'taskBlocked' });
     const choice = await findChoice(this.#context, decision, this.#order, { until: 0, signal: this.#context.signal });

@@ -50,6 +50,7 @@ export function keepShape(probe: Probe, stream: Stream, fit: readonly [number, n
   const has = (type: string): boolean => sideDataOf(probe, stream, type) !== undefined;
   const isRotated = has('Display Matrix');
   // Releases differ in whether they apply this cropping or rotation, so the first frame's shape is not known.
+  // Later frames of another shape are then stretched, without a notice.
   if (has('Cropping') || (isRotated ? demuxerOf(probe) !== 'mov' : has('displaymatrix'))) return {};
   const first = { ...stream, ...probe.frames[0], side_data_list: stream.side_data_list ?? [] };
   const { width, height } = planSize(probe, first, fit);
