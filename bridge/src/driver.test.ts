@@ -31,7 +31,7 @@ test('a durable row that cannot be written holds back its message and later inpu
   expect([sent, onExit.mock.calls]).toEqual([['a', 'b'], [[75]]]);
 });
 
-test('ticks once a second while idle, and four times for a while after an input', () => {
+test('ticks once a second while idle, and four times a second for a while after an input', () => {
   vi.useFakeTimers();
   const afterTick = vi.fn(() => true);
   const step = () => ({ rows: [], effects: [] });

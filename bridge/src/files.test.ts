@@ -134,7 +134,7 @@ describe('lock', () => {
     expect(readFileSync(precious, 'utf8')).toBe('precious');
   });
 
-  it('is taken again when its file is removed; if another bridge was faster, this one ends', async () => {
+  it('is taken again when its file is removed, and is reported as lost if another bridge was faster', async () => {
     const onLost = vi.fn();
     const path = join(dir, 'bridge.lock');
     const unlock = lockStateDir(dir, onLost);

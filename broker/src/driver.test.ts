@@ -94,7 +94,7 @@ afterEach(async () => {
 
 const job = (n: number) => ({ task: 't', args: { n } });
 
-test('nothing of a turn is said before the disk has it; what comes meanwhile is one later turn, told after it', async () => {
+test('no reply is sent before its batch is flushed, and requests that arrive meanwhile form one batch', async () => {
   const one = await RawPeer.client(socket);
   const two = await RawPeer.client(socket, { runtime_id: 'two' });
   const first = one.request('enqueue', job(1), 'first');
@@ -121,7 +121,7 @@ test('nothing of a turn is said before the disk has it; what comes meanwhile is 
   for (const peer of [one, two, three]) await peer.close();
 });
 
-test('one flush at a time, whatever is asked while the last one is told', async () => {
+test('small batches are flushed one at a time, whatever is requested while the last replies are sent', async () => {
   const peer = await RawPeer.client(socket);
   const replies: Promise<unknown>[] = [];
   for (let n = 0; n < 20; n++) {
@@ -156,7 +156,7 @@ function together<T>(peer: RawPeer, send: () => T): T {
 
 const many = (from: number, count: number): number[] => Array.from({ length: count }, (_unused, at) => from + at);
 
-test('a turn worth it goes to the disk while the last one is there, two at most, and they are told in order', async () => {
+test('a large batch is flushed beside the previous one, two at most, and replies are sent in order', async () => {
   const peer = await RawPeer.client(socket);
   const ask = (n: number) => peer.request('enqueue', job(n), `n${n}`);
   const told = (): string[] => peer.texts.slice(1).map((text) => JSON.parse(text).request_id);
@@ -180,7 +180,7 @@ test('a turn worth it goes to the disk while the last one is there, two at most,
   await peer.close();
 });
 
-test('of many requests that arrive at once half stay behind, and are taken in while the disk is at work on the others', async () => {
+test('many simultaneous requests are split into two batches, which are flushed one after the other', async () => {
   const peer = await RawPeer.client(socket);
   const replies = together(peer, () => many(0, 40).map((n) => peer.request('enqueue', job(n))));
   await disk.asked(1);
@@ -193,7 +193,7 @@ test('of many requests that arrive at once half stay behind, and are taken in wh
   await peer.close();
 });
 
-test('a disk that fails takes the turn behind it along', async () => {
+test('after a failed flush, the following batch gets no replies either', async () => {
   const peer = await RawPeer.client(socket);
   const ask = (n: number) => peer.request('enqueue', job(n)).catch(() => 'never');
   const replies = together(peer, () => many(0, 30).map(ask));
@@ -207,7 +207,7 @@ test('a disk that fails takes the turn behind it along', async () => {
   expect(peer.texts).toHaveLength(1);
 });
 
-test('a small turn waits for a disk that is quick', async () => {
+test('a small batch is flushed synchronously if the disk is fast', async () => {
   disk.isQuick = true;
   const peer = await RawPeer.client(socket);
   expect((await peer.request('enqueue', job(1))).type).toBe('enqueued');
@@ -215,7 +215,7 @@ test('a small turn waits for a disk that is quick', async () => {
   await peer.close();
 });
 
-test('a stop waits for the turn at the disk and for the one after it', async () => {
+test('a stop waits for the batch that is being flushed and for the next one', async () => {
   const peer = await RawPeer.client(socket);
   const first = peer.request('enqueue', job(1));
   await disk.asked(1);
@@ -226,7 +226,7 @@ test('a stop waits for the turn at the disk and for the one after it', async () 
   await peer.closed;
 });
 
-test('a disk that fails ends the broker, and nobody hears of what it may not have', async () => {
+test('a failed flush ends the broker, and no reply is sent for what may not be stored', async () => {
   const peer = await RawPeer.client(socket);
   const reply = peer.request('enqueue', job(1)).catch(() => 'never');
   await disk.asked(1);

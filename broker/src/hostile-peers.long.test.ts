@@ -35,7 +35,7 @@ async function gone(sockets: readonly Socket[]): Promise<void> {
   );
 }
 
-test('500 connections that say nothing, with 128 file descriptors: whoever is in stays served, the rest is turned away, silence is ended', async () => {
+test('500 silent connections with 128 file descriptors are refused or time out, and clients stay served', async () => {
   const silent: Socket[] = [];
   for (let n = 0; n < 500; n++) {
     const socket = connect(home.socket);
@@ -64,7 +64,7 @@ test('an announced length costs no memory before its bytes come', async () => {
   for (const peer of peers) await peer.close();
 });
 
-test('a peer that asks and never reads is paused, then cut off; the broker keeps its memory and its manners', async () => {
+test('a peer that sends requests and never reads neither slows the broker down nor exhausts its memory', async () => {
   const before = broker.residentBytes;
   const deaf = await RawPeer.client(home.socket, { runtime_id: 'deaf' });
   deaf.socket.pause();
@@ -105,7 +105,7 @@ test('an executor that floods reports and progress slows nobody down', async () 
   await flood.close();
 });
 
-test('a watcher of a job that makes progress ten thousand times hears ten a second at most, and the end', async () => {
+test('a watcher of a job that reports progress ten thousand times gets at most ten a second, and the end', async () => {
   const worker = await RawPeer.worker(home.socket, ['busy'], { runtime_id: 'busy' });
   const watcher = await RawPeer.client(home.socket);
   const { job_id } = await watcher.request('enqueue', { task: 'busy', args: {}, watch: true });
@@ -163,7 +163,7 @@ test('a bomb of a million brackets ends only its sender', async () => {
   expect(await worstRoundTrip(3)).toBeLessThan(2000);
 });
 
-test('however the bytes are cut and glued, the same requests are answered', async () => {
+test('the same requests are answered, however their bytes are split or joined', async () => {
   const requests = [
     '{"version":1,"type":"heartbeat","request_id":"a"}',
     '{"v":1,"type":"status","request_id":"ü😀","job_id":"x"}',

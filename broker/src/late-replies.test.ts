@@ -88,7 +88,7 @@ async function client(hello: Record<string, unknown>): Promise<RawPeer> {
 }
 const code = (message: { readonly [field: string]: unknown }): unknown => (message['error'] as { code: unknown }).code;
 
-test('a reply that waits for the disk is replaced in time, and does not come afterwards; who asks again with the id learns what became of it', async () => {
+test('a reply that waits too long for the disk becomes an error, and a repeated request gets the outcome', async () => {
   const plain = await client({ extensions: [] });
   const extended = await client({});
   const known = await plain.request('enqueue', { task: 't', args: {} });
@@ -106,7 +106,7 @@ test('a reply that waits for the disk is replaced in time, and does not come aft
   expect(plain.inbox).toEqual([]);
 });
 
-test('orders and the acceptance of reports are never replaced', async () => {
+test('the acceptance of a report waits for the disk, and is never replaced by an error', async () => {
   const worker = await client({ extensions: [], mode: 'worker', max_concurrency: 1 });
   await worker.request('register_tasks', { tasks: ['t'] });
   const plain = await client({ extensions: [], runtime_id: 'producer' });
@@ -121,7 +121,7 @@ test('orders and the acceptance of reports are never replaced', async () => {
   expect(await plain.request('result', { job_id: enqueued['job_id'] })).toMatchObject({ type: 'result', result: 1 });
 });
 
-test('a producer whose requests are not read, because nothing can be written, is let go before they would be answered too late', async () => {
+test('a producer whose requests stay unread because nothing can be written is disconnected in time', async () => {
   const plain = await client({ extensions: [] });
   const other = await client({ extensions: [], runtime_id: 'other' });
   commitError = new Error('nothing can be written');

@@ -279,11 +279,11 @@ const CODES: Readonly<Record<string, string>> = {
   ended_schedules: 'schedule_not_found',
 };
 
-test.each(Object.entries(CODES))('%s is met with %s', async (name, expected) => {
+test.each(Object.entries(CODES))('exceeding %s gives %s', async (name, expected) => {
   expect(await MET[name]?.()).toBe(expected);
 });
 
-test('what a job, a queue and a session get when they name nothing is set by limits too, and an executor hears what holds', async () => {
+test('limits also set the defaults of jobs, queues and sessions, and the reply to hello lists the limits', async () => {
   const peer = await client();
   const enqueued = await peer.request('enqueue', job({}));
   expect(enqueued['job']).toMatchObject({ max_attempts: 2 });
@@ -320,7 +320,7 @@ test('what a job, a queue and a session get when they name nothing is set by lim
   });
 });
 
-test('max_unread_bytes: a peer that lets so much wait unread is cut off, and nobody else', async () => {
+test('max_unread_bytes disconnects a peer that leaves that much unread, and no other peer', async () => {
   const other = new BrokerHome();
   try {
     const broker = await other.start(['--limit', 'max_unread_bytes=1MiB', '--limit', 'frame_timeout_ms=3000']);
@@ -394,7 +394,7 @@ test.each<[string, string]>([
   expect(said).toContain(text);
 });
 
-test('two named limits that contradict each other are refused; a limit nobody named follows', () => {
+test('two given limits that contradict each other are refused, and a limit that is not given adapts', () => {
   const { exit, said } = read('max_frame_bytes=16KiB', 'max_args_bytes=20000');
   expect(exit).toBe(2);
   expect(said).toContain('max_args_bytes = 20000 and 4096 bytes of envelope must fit into max_frame_bytes = 16384');
@@ -404,7 +404,7 @@ test('two named limits that contradict each other are refused; a limit nobody na
   expect(settingsOf({ maxArgsBytes: 16_777_216 })).toContain('max_frame_bytes would have to be 16781312');
 });
 
-test('the flags of single limits and --limit set the same thing, the last word counts', () => {
+test('the flags of single limits and --limit set the same thing, and the last one counts', () => {
   const of = (...argv: string[]): unknown => {
     const options = parseOptions(['--state-dir', '/x', ...argv]);
     return typeof options === 'number' ? options : options.settings.maxConnections;
@@ -415,7 +415,7 @@ test('the flags of single limits and --limit set the same thing, the last word c
   expect(of('--max-connections', '7', '--limit', 'max_connections=8')).toBe(8);
 });
 
-test('the defaults are those of the language', () => {
+test("the defaults are the protocol's constants, and lie within their ranges", () => {
   expect(DEFAULT_SETTINGS).toMatchObject(REQUEST_LIMITS);
   expect(DEFAULT_SETTINGS).toMatchObject({
     maxOutstandingRequests: MAX_OUTSTANDING_REQUESTS,

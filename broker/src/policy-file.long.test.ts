@@ -84,7 +84,7 @@ test('the broker follows the pause file', async () => {
   expect((await worker.take('execute')).job_id).toBe(id);
 });
 
-test('an executor may be silent as long as it has declared; the failure of another names the setting', async () => {
+test("an executor may be silent for as long as it has declared, and another's error names that setting", async () => {
   await home.start(['--limit', 'ping_interval_ms=200', '--limit', 'pong_timeout_ms=2000']);
   const client = await RawPeer.client(home.socket);
   const [kept, lost] = [await submit(client, 'a'), await submit(client, 'b')];

@@ -32,7 +32,7 @@ test.each([
   ['a file', () => writeFileSync(at('file'), ''), 'file', 78, 'EEXIST', 'is a file, not a folder'],
   ['below a file', () => undefined, 'file/state', 78, 'ENOTDIR', 'is a file, not a folder'],
   ['open to all', () => mkdirSync(at('open')), 'open', 78, 'shared_state_dir', 'name a folder of its own'],
-])('a state directory that is %s', async (_kind, prepare, name, exit, code, advice) => {
+])('refuses a state directory that is %s', async (_kind, prepare, name, exit, code, advice) => {
   prepare();
   if (name === 'open') chmodSync(at('open'), 0o1777);
   expect(await refused('--state-dir', at(name))).toEqual({ exit, code, reason: expect.stringContaining(advice) });
@@ -43,11 +43,11 @@ test.each([
   ['the state', ['--state-dir', '/proc/x'], 'ENOENT', 'no folder can be made in /proc'],
   ['the state, further down', ['--state-dir', '/proc/x/y/z'], 'ENOENT', 'no folder can be made in /proc'],
   ['the socket', ['--socket', '/proc/x/broker.sock'], 'invalid_socket_path', '/proc/x does not exist; create it first'],
-])('a file system that takes no folders, for %s', async (_what, args, code, reason) => {
+])('refuses a file system in which no folder can be created for %s', async (_what, args, code, reason) => {
   expect(await refused(...args)).toEqual({ exit: 78, code, reason: expect.stringContaining(reason) });
 });
 
-test('a state directory without a name', async () => {
+test('refuses an empty name for the state directory', async () => {
   expect(await refused('--state-dir', '')).toEqual({
     exit: 78,
     code: 'invalid_state_dir',
@@ -55,7 +55,7 @@ test('a state directory without a name', async () => {
   });
 });
 
-test('a state directory of somebody else is left as it is, also by root', async () => {
+test("refuses another user's state directory and leaves it unchanged, also as root", async () => {
   const folder = isRoot ? at('foreign') : '/etc';
   if (isRoot) {
     mkdirSync(folder, { mode: 0o750 });
@@ -69,14 +69,14 @@ test('a state directory of somebody else is left as it is, also by root', async 
   expect(statSync(folder)).toMatchObject({ mode: before.mode, uid: before.uid });
 });
 
-test.runIf(requires('mount'))('a file system that cannot be written, for the state and for the socket', async () => {
+test.runIf(requires('mount'))('refuses a read-only file system for the state and for the socket', async () => {
   const expected = { exit: 75, code: 'EROFS', reason: expect.stringContaining('choose other paths') };
   expect(await refused('--state-dir', join(readOnly, 'state'))).toEqual(expected);
   expect(await refused('--state-dir', join(readOnly, 'a', 'b', 'state'))).toEqual(expected);
   expect(await refused('--socket', join(readOnly, 's'))).toEqual(expected);
 });
 
-test('no right to write', async () => {
+test('refuses a state directory that it has no permission to create', async () => {
   const closed = at('closed');
   mkdirSync(closed, { mode: 0o500 });
   chmodSync(home.directory, 0o755);
@@ -91,7 +91,7 @@ test('no right to write', async () => {
   rmSync(closed, { recursive: true });
 });
 
-test('a running broker is named, with what one can do', async () => {
+test('refuses to start beside a running broker, and gives its pid and advice', async () => {
   const first = await home.start();
   const { exit, code, reason } = await refused();
   expect({ exit, code }).toEqual({ exit: 5, code: 'already_running' });
@@ -100,7 +100,7 @@ test('a running broker is named, with what one can do', async () => {
   await first.kill();
 });
 
-test('a path that is too long for a socket', async () => {
+test('refuses a path that is too long for a socket', async () => {
   expect(await refused('--socket', `/tmp/${'ü'.repeat(60)}`)).toMatchObject({
     exit: 78,
     reason: expect.stringContaining('has 125 bytes, at most 100 are possible; choose a shorter one'),

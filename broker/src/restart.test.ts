@@ -91,7 +91,7 @@ test('an executor that is killed loses its op without waiting out the resume win
   await client.close();
 });
 
-test('a broker that stood still reads what came meanwhile before it judges any time limit', async () => {
+test('a broker that was suspended reads what arrived meanwhile before it checks any time limit', async () => {
   const broker = await home.start();
   const worker = await RawPeer.worker(home.socket, ['t']);
   const client = await RawPeer.client(home.socket);

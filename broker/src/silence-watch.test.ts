@@ -35,7 +35,7 @@ test('an executor that does not answer a ping loses its job and gets no other; i
   for (const peer of [client, plain, worker]) await peer.close();
 });
 
-test('a program that leaks connections makes room itself: others still get in, and keep theirs', async () => {
+test('a program that leaks connections loses its own, so that other programs can connect and stay', async () => {
   await home.start(['--max-connections', '32']);
   const bridge = await RawPeer.client(home.socket, { runtime_id: 'bridge' });
   const leaked: RawPeer[] = [];

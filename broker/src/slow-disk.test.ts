@@ -63,7 +63,7 @@ describe.runIf(requires('linux', 'program:cc'))('an executor that leaves a ping 
     ['is stopped', 20, STOP, 'T'],
     ['spins while another thread flushes', 20, 'fs.fsync(fs.openSync("."), () => {}); for (;;);', 'R'],
     ['never returns from a flush', 620, FLUSH, 'D'],
-  ])('and %s is silent after %i s', async (_what, seconds, script, state) => {
+  ])('and %s counts as silent after %i s', async (_what, seconds, script, state) => {
     const { pid } = await startProcess(script, state);
     // A process that runs can be in state D for a moment, at a page fault.
     await expect.poll(() => watch(pid)(700), { timeout: 10_000 }).toEqual(['silent', seconds]);
@@ -79,7 +79,7 @@ describe.runIf(requires('linux', 'program:cc'))('an executor that leaves a ping 
   });
 });
 
-test('the silence of the executor for commands brings no advice about a block that it cannot have', async () => {
+test('the error for a silent command executor does not mention [[executor]], which it does not have', async () => {
   const home = scope.use(new BrokerHome());
   await home.start(['--limit', 'ping_interval_ms=200', '--limit', 'pong_timeout_ms=400']);
   const client = scope.use(await RawPeer.client(home.socket));
@@ -90,7 +90,7 @@ test('the silence of the executor for commands brings no advice about a block th
   expect(message).not.toContain('[[executor]]');
 });
 
-test('a broker that cannot listen leaves the address of the last one', async () => {
+test("a broker that cannot listen leaves the previous broker's address file unchanged", async () => {
   const home = scope.use(new BrokerHome());
   await (await home.start()).stop();
   const taken = join(home.directory, 'taken');

@@ -47,7 +47,7 @@ test.each([
   await fresh.close();
 });
 
-test('tasks: registered, unregistered, refused', async () => {
+test('tasks are registered and unregistered, and invalid lists are refused', async () => {
   expect(await peer.request('register_tasks', { tasks: [] })).toMatchObject({ type: 'tasks_registered', tasks: [] });
   expect(await peer.request('register_tasks', { tasks: ['b', 'a'] })).toMatchObject({ tasks: ['b', 'a'] });
   expect(await peer.request('unregister_tasks', { tasks: ['b', 'never'] })).toMatchObject({
@@ -117,7 +117,7 @@ test.each([
   ).toBe('invalid_enqueue');
 });
 
-test('a job as it is shown: scheduled, available, cancelled', async () => {
+test('a job is shown with the right fields when it is scheduled, available and cancelled', async () => {
   const before = Date.now();
   const later = await peer.request('enqueue', {
     task: 'unserved',
@@ -156,7 +156,7 @@ test('a job as it is shown: scheduled, available, cancelled', async () => {
   expect(code(await peer.request('result', { job_id: id }))).toBe('task_cancelled');
 });
 
-test('jobs that are not there, or named badly', async () => {
+test('an unknown job gives not_found, and a malformed id gives invalid_job_id', async () => {
   for (const type of ['status', 'result', 'cancel']) {
     expect(code(await peer.request(type, { job_id: UNKNOWN_JOB }))).toBe('not_found');
     for (const job_id of [undefined, 5, 'x', UNKNOWN_JOB.toUpperCase(), '0'.repeat(32)]) {
@@ -165,7 +165,7 @@ test('jobs that are not there, or named badly', async () => {
   }
 });
 
-test('reports: accepted twice, refused when they are foreign or shapeless', async () => {
+test('a repeated report is accepted, and a foreign or malformed one is refused', async () => {
   await peer.request('register_tasks', { tasks: ['work'] });
   const { job_id } = await peer.request('enqueue', { task: 'work', args: {} });
   const { ids } = await peer.execute();
@@ -311,7 +311,7 @@ test('schedules are listed by code point, 50 at a time, and in pages that fit a 
   expect(code(await peer.request('schedule_status', { schedule_id: 'nope' }))).toBe('schedule_not_found');
 });
 
-test('schedules over the wire, and their refusals', async () => {
+test('a schedule is declared and cancelled over the socket, and invalid requests are refused', async () => {
   const scheduled = await peer.request('schedule', {
     task: 'unserved',
     every: { hours: 1 },

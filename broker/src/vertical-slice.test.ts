@@ -81,7 +81,7 @@ test('a plain Tay producer and worker see pure Tay v1, byte for byte', async () 
   expect(existsSync(home.socket)).toBe(false);
 });
 
-test('a session job of the extension: directory, secrets, progress, outcome, close; and all of it durable', async () => {
+test('a session job of the extension gets its directory and secrets, reports, closes, and is durable', async () => {
   const broker = await home.start();
   const worker = await RawPeer.worker(
     home.socket,

@@ -25,7 +25,7 @@ test.each([
   ['ECONNRESET', (response) => response.write('half', () => response.destroy())],
   ['no answer in time', (_response, abort) => abort.abort()],
   ['no answer in time', (response, abort) => response.write('half', () => setTimeout(() => abort.abort(), 50))],
-])('reports %s', async (problem, respond) => {
+])('a failed request returns the problem "%s"', async (problem, respond) => {
   const abort = new AbortController();
   const { server } = await serve((_request, response) => respond(response, abort));
   expect(await httpGet(server, 'version', abort.signal)).toEqual({ ok: false, problem });

@@ -177,7 +177,7 @@ describe('socket', () => {
     expect(inputs.every((input) => input.kind === 'linkUpgraded')).toBe(true);
   });
 
-  it('if the gateway does not read, progress waits, then our reading stops, and at last the connection ends', async () => {
+  it('signals backpressure if the gateway does not read, and disconnects if the backlog keeps growing', async () => {
     const { port, sockets } = await server();
     const { link: made, got, inputs } = link(`ws://127.0.0.1:${port}/`);
     made.dial(1);

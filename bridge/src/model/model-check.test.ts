@@ -24,7 +24,7 @@ test.each([
   ['B', undefined, 'fail', 'it wants a valid API key (HTTP 401)'],
   [null, undefined, 'fail', 'it wants a valid API key (HTTP 401)'],
   ['A', ['no-such-program'], 'fail', 'there is no no-such-program on PATH'],
-])('the key %s and the unload command %j: %s', async (key, unload, state, message) => {
+])('the check of the key %s and the unload command %j has the state %s', async (key, unload, state, message) => {
   expect(await check(key, unload)).toMatchObject({ state, message: expect.stringContaining(message) });
 });
 

@@ -7,6 +7,6 @@ test.each([
   [['no-such-program'], 20_000, 'cannot be started (ENOENT)'],
   [[''], 20_000, 'cannot be started (ERR_INVALID_ARG_VALUE)'],
   [['sleep', '60'], 50, 'did not end within 0.05 s'],
-])('%j within %i ms: %s', async (argv, timeoutMs, problem) => {
+])('the unload command %j with a timeout of %i ms reports the problem: %s', async (argv, timeoutMs, problem) => {
   expect(await runUnload(argv, timeoutMs, new AbortController().signal)).toBe(problem);
 });

@@ -61,7 +61,7 @@ test.each([
   ['whose programs still run', async () => ({ data: { labels: { owner: 'us' } } }), 1, false],
   ['that is unknown', refusal('session_not_found'), 0, true],
   ['at a silent broker', refusal('request_timeout'), 0, false],
-])('closing a session %s', async (_, inspect, closes, gone) => {
+])('closing a session %s reports whether it is gone, and closes only our own', async (_, inspect, closes, gone) => {
   const { client, perform } = await connected({ closeSession: vi.fn(async () => ({ stopped: false })) });
   client.inspect = inspect;
   expect(await perform({ kind: 'closeSession', localId: 's', graceMs: 0 })).toMatchObject([{ gone }]);

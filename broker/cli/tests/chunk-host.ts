@@ -1,4 +1,4 @@
-/** A private host for tests of chunked encodes. Its ffmpeg can keep a ledger of chunks and wait at one of them. */
+/** Runs a private host for tests of chunked encodes. Its ffmpeg can log each chunk in a ledger and wait at one. */
 
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,13 +16,13 @@ const scope = new Scope();
 afterAll(() => scope.close());
 const PRELOADED = await preloadFfmpeg(scope, process.env['REELHOST_FFMPEG']);
 const FFMPEG = PRELOADED.REELHOST_FFMPEG;
-/** In the ledger, the step that encodes in one piece after the chunks were given up. */
+/** The chunk number under which the ledger lists an encode in one piece, after the chunks were given up. */
 export const WHOLE = -1;
 export const PATIENT = { timeoutMs: 120_000 };
-/** For a condition that starts a command each time that it is checked. */
+/** Options for `until` that poll less often, for a condition that starts a command each time. */
 export const SELDOM = { ...PATIENT, everyMs: 750 };
 
-/** What the last command that failed has said. A comparison of exit codes leaves it out of the report. */
+/** The last failed command's error output. A failed test shows it, because a comparison of exit codes would not. */
 let lastFailure = '';
 afterEach(({ task }) => {
   const error = task.result?.errors?.[0];
@@ -37,7 +37,7 @@ export class ChunkHost {
     REELHOST_HOME: this.path('h'),
     REELHOST_CONFIG: this.path('config.toml'),
   };
-  /** The words before each command, such as those that enter a control group. */
+  /** The program and arguments that precede each `reelhost` command, for example to enter a control group. */
   launcher: readonly string[] = [];
 
   constructor(config = '[[executor]]\nname = "ffmpeg"\n') {
@@ -49,7 +49,7 @@ export class ChunkHost {
     return join(this.dir, name);
   }
 
-  /** A sandbox would hide the ledger. */
+  /** Wraps ffmpeg in a script that logs each chunk in the ledger. Turns the sandbox off, which would hide that file. */
   keepLedger(): void {
     const script = `#!/bin/sh
 for last; do :; done
@@ -78,7 +78,7 @@ exec '${FFMPEG}' "$@"
     renameSync(this.path('hold.new'), this.path('hold'));
   }
 
-  /** The process ids of each start of this chunk. */
+  /** Returns the process id of each start of this chunk. */
   starts(chunk: number): number[] {
     const lines = readFileSync(this.path('ledger'), 'utf8').split('\n');
     return lines.filter((line) => line.startsWith(`${chunk} `)).map((line) => Number(line.split(' ')[1]));
@@ -88,7 +88,7 @@ exec '${FFMPEG}' "$@"
     await until(() => this.starts(chunk).length >= times, PATIENT);
   }
 
-  /** With a keyframe each second. */
+  /** Creates a video with numbered frames, beeps, and a keyframe each second. */
   makeVideo(name: string, seconds: number): void {
     this.ffmpeg(
       ...`-f lavfi -i ${numberedFrames(seconds, '25', [64, 48])} -f lavfi -i ${beeps(seconds)} -c:v libx264 -g 25 -sc_threshold 0`.split(
@@ -120,7 +120,7 @@ exec '${FFMPEG}' "$@"
     });
   }
 
-  /** Waits for the job's end. */
+  /** Waits for the job's end, and returns its error. */
   async errorOf(id: string): Promise<{ message: string }> {
     return JSON.parse((await this.reelhost(`wait --json --timeout 2m ${id}`)).out).error;
   }
@@ -129,7 +129,7 @@ exec '${FFMPEG}' "$@"
   async crash(): Promise<void> {
     const up = JSON.parse(readFileSync(this.path('h/state/up.status.json'), 'utf8'));
     const pids: number[] = [up.pid, ...descendantsOf(up.pid)];
-    // Some may have ended meanwhile.
+    // The exit code is ignored, because some of the processes may have ended meanwhile.
     for (const signal of ['STOP', 'KILL']) spawnSync('sh', ['-c', 'kill -s "$0" "$@"', signal, ...pids.map(String)]);
     await until(() => pids.every((pid) => hasProcessEnded(pid, null)), PATIENT);
   }

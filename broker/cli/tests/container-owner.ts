@@ -1,4 +1,4 @@
-/** The owner of a host that runs contained.py with the real Docker client, on the tests' engine. */
+/** Acts as the owner of a host that runs contained.py with the real Docker client, on the tests' container engine. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -11,7 +11,7 @@ const SDK = fileURLToPath(new URL('../../../sdk/python/src', import.meta.url));
 let image: Promise<string> | undefined;
 
 export const GPU = '[resources]\ngpu = 1\n';
-/** In seconds. No test waits that long. */
+/** A duration in seconds that is longer than any test waits. */
 export const ENDLESS = 3_600;
 
 export class ContainerOwner extends Owner {
@@ -24,7 +24,7 @@ export class ContainerOwner extends Owner {
     this.write('events');
   }
 
-  /** The default priority of jobs would starve the client on a busy machine. */
+  /** Raises the jobs' priority to `low`, because the default would starve the Docker client on a busy machine. */
   override configure(text: string): void {
     super.configure(`[guest]\npriority = "low"\n${text}`);
   }
@@ -35,19 +35,19 @@ export class ContainerOwner extends Owner {
     return ['docker', 'run', ...options, '-v', `${dir}:${dir}`, '-w', dir, this.image, 'python3', 'contained.py', name];
   }
 
-  /** An `[[executor]]` named `model` that uses the GPU. */
+  /** Returns a configuration with one GPU and an `[[executor]]` named `model` that uses it. */
   executor(stopTimeoutSec: number, keys: string, ...flags: string[]): string {
     const access = ['-v', `${SDK}:/sdk:ro`, '-e', 'PYTHONPATH=/sdk', '-e', 'TAY_SOCKET_PATH'];
     const command = JSON.stringify([...this.command('model', stopTimeoutSec, ...access, ...flags), 'serve']);
     return `${GPU}[[executor]]\nname = "model"\ncommand = ${command}\nuses = ["gpu"]\nstop_sec = 1\n${keys}\n`;
   }
 
-  /** Queues a job that fails if the lock is taken. */
+  /** Queues a job that fails if a container still holds `gpu.lock`, which stands for the GPU. */
   submitNext(...flags: string[]): Promise<string> {
     return this.ok('submit', ...flags, '--', 'flock', '--nonblock', 'gpu.lock', 'true');
   }
 
-  /** What the programs have noted, of the given kinds. */
+  /** Returns the events of the given kinds that contained.py has logged, in order. */
   events(...kinds: string[]): string[] {
     const lines = readFileSync(join(this.dir, 'events'), 'utf8').split('\n');
     return lines.map((line) => line.split(' ')[1] ?? '').filter((kind) => kinds.includes(kind));
@@ -58,14 +58,14 @@ export class ContainerOwner extends Owner {
     expect(this.events('collided')).toEqual([]);
   }
 
-  /** The ids of its running containers. */
+  /** Returns the ids of this owner's running containers. */
   async containers(): Promise<string[]> {
     const { code, out, err } = await this.spawn('docker', 'ps', '-q', '--filter', `label=test=${this.dir}`).ended;
     expect(code, err).toBe(0);
     return out.split('\n').filter(Boolean);
   }
 
-  /** Kills the process that runs queued commands or this task. */
+  /** Kills the process of a component, by default the executor of queued commands. */
   async killExecutor(part = 'commands'): Promise<void> {
     process.kill((await this.pids())[part], 'SIGKILL');
   }

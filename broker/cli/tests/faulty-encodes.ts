@@ -1,4 +1,4 @@
-/** A host whose folder `disk` is a disk that fails on demand, with a video of 100 frames and an older output on it. */
+/** Runs encodes in the folder `disk`, which fails on demand and holds a video of 100 frames and an older output. */
 import { readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { type DiskCall, type DiskFault, FaultyDisk, Scope } from '@reelhost/fixtures/harness';
 import { ChunkHost } from './chunk-host.js';
@@ -6,10 +6,10 @@ import { ChunkHost } from './chunk-host.js';
 export class FaultyEncodes extends ChunkHost {
   readonly #scope = new Scope();
   disk!: FaultyDisk;
-  /** Those of the last `run`. */
+  /** The calls that the disk received during the last `run`. */
   calls: DiskCall[] = [];
 
-  /** The same files are in `backing`, where nothing fails. */
+  /** Mounts the disk and creates the video. The folder `backing` shows the same files, and never fails. */
   async mount(): Promise<void> {
     this.disk = await FaultyDisk.mount(this.#scope, { dir: this.path('disk') });
     symlinkSync(this.disk.backing, this.path('backing'));

@@ -1,13 +1,13 @@
 /**
- * What a supervisor promises, checked against what the simulated processes really do and what the broker has read.
+ * Checks the supervisor's promises against what the simulated processes really do and what the broker has read.
  *
  * 1. Every stop ends, also if the policy cannot be written or the broker is gone. Only its jobs may wait for a full disk.
  * 2. No job that the stop or the reload waits for is interrupted.
- * 3. A part whose process would be the same is never touched.
+ * 3. A reload does not stop a component whose process would be the same.
  * 4. A successor starts only after its predecessor has exited, and after the broker has withdrawn the predecessor's tasks.
  * 5. No resident process runs without a hold, and no hold ends before its process.
  * 6. Once the policy of a stop is in force, no job starts, except one that a running job waits for.
- * 7. Once the inputs cease, the running parts and the policy are those of the last plan.
+ * 7. Once the inputs cease, the running components and the policy are those of the last plan.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { HostPolicy } from '@reelhost/protocol';
@@ -18,35 +18,35 @@ import type { Message } from './simulated-broker.js';
 import { type Observer, SimulatedHost } from './simulated-host.js';
 import { ONCE, type Program, type Run, taskOf } from './simulated-programs.js';
 
-/** The longest that a request of the supervisor is under way. */
+/** The maximum duration of a request from the supervisor to the broker. */
 const REQUEST_MS = 5_100;
 
 interface Stop {
   readonly patience: Patience;
-  /** The policies that were written before it. */
+  /** The number of policy writes before the stop began. */
   readonly writesBefore: number;
-  /** Set once its policy is in force: the jobs that had begun, and only wait for their executor to start. */
+  /** The jobs that held a slot when the stop's policy came into force. They may still start on their executor. */
   begun?: readonly string[];
 }
 
 export class HostProperties {
   readonly host: SimulatedHost;
-  /** Each begins with the number of its property. */
+  /** The violations found so far. Each begins with the number of its property. */
   readonly violations: string[] = [];
-  /** All that has happened, for the message of a failure. */
+  /** A log of all events, for the message of a failed test. */
   readonly trace: string[] = [];
-  /** The last one that the host has accepted. */
+  /** The last plan that the host has accepted. */
   plan: HostPlan;
   stop: Stop | undefined;
-  /** When the supervisor could last not count on its policy coming into force. */
+  /** The last time at which a fault could keep the supervisor's policy from coming into force. */
   troubleAt = Number.NEGATIVE_INFINITY;
-  /** By part: the plan with which it was taken up last. */
+  /** The plan with which the supervisor last started each component, by name. */
   readonly #present = new Map<string, PartPlan>();
-  /** The parts that have a reason to leave, and what they wait for. */
+  /** The components that are due to stop or restart, each with its stop policy. */
   readonly #due = new Map<string, Patience>();
   /** The plan that a reload is applying. */
   #proposed: HostPlan | undefined;
-  /** The parts that are being stopped for lack of work. */
+  /** The components that are being stopped for lack of work. */
   readonly #idle = new Set<string>();
   readonly #abandoned = new Set<string>();
   readonly #startedAt: number;
@@ -83,12 +83,12 @@ export class HostProperties {
     this.note(`reload ${isAccepted ? 'accepted' : 'refused'}`);
   }
 
-  /** Call it before the request. */
+  /** Records that a component is due to restart. Call it before sending the request. */
   restarts(name: string, patience: Patience): void {
     this.#due.set(name, this.#due.has(name) ? lesser(patience, this.#due.get(name)) : patience);
   }
 
-  /** Call it before the request or the signal. */
+  /** Records that the host is due to stop. Call it before sending the request or the signal. */
   stops(patience: Patience): void {
     this.stop = { writesBefore: this.host.policyWrites, ...this.stop, patience };
   }
@@ -99,7 +99,7 @@ export class HostProperties {
     for (const { plan } of programs) this.#check(1, exitCode === undefined, `${plan.name} has outlived the host`);
   }
 
-  /** Call it when the host has had the time to carry out all requests. */
+  /** Checks property 7. Call it when the host has had the time to carry out all requests. */
   checkSettled(): void {
     const { status, programs, broker } = this.host;
     const { parts, config } = this.plan;
@@ -148,7 +148,7 @@ export class HostProperties {
     this.#due.delete(name);
     if (!isSuccessor) return;
     this.#check(4, ![...programs].some(({ plan }) => plan.name === name), `the predecessor of ${name} runs`);
-    // The supervisor tries once to tell the broker, so that a broker in trouble cannot hold up a restart.
+    // The supervisor tries only once to notify the broker, so that a failing broker cannot hold up a restart.
     if (executor === undefined || this.#hasTrouble) return;
     // A job that has already asked for the end of the standby goes to the successor.
     const offers = ({ name, tasks, standby }: Message): boolean =>
@@ -256,7 +256,7 @@ export class HostProperties {
   }
 }
 
-/** A part that nothing has asked to leave waits for all its jobs. */
+/** Returns the stop policy that waits for the fewest jobs, or `all` if none is given. */
 function lesser(...some: (Patience | undefined)[]): Patience {
   return (['none', 'unrepeatable'] as const).find((patience) => some.includes(patience)) ?? 'all';
 }

@@ -1,4 +1,4 @@
-/** The command in a folder of its own. Whatever a test starts here ends with the test. */
+/** Runs `reelhost` in a new folder for each test, and ends the processes in `children` after the test. */
 import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,11 +6,11 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach } from 'vitest';
 
-/** The file behind the command. */
+/** The path of the `reelhost` script. */
 export const REELHOST = fileURLToPath(new URL('../bin/reelhost.js', import.meta.url));
 /** The folder of this package, from which an executor finds the SDK. */
 export const PACKAGE = fileURLToPath(new URL('..', import.meta.url));
-/** An executor that prints an event when the broker knows it. */
+/** The source of an executor that prints the event `registered` once it has registered with the broker. */
 export const REGISTERED_EXECUTOR = `import { createExecutor } from '@reelhost/sdk';
 const executor = createExecutor({ tasks: { 'demo.v1': () => ({}) } });
 process.once('SIGTERM', () => executor.stop());
@@ -18,9 +18,9 @@ await executor.start();
 console.error(JSON.stringify({ event: 'registered' }));
 await executor.finished;`;
 
-/** The folder of the present test. */
+/** The folder of the current test. */
 export let dir: string;
-/** Processes that are ended after it. */
+/** The processes to end after the current test. */
 export let children: ChildProcessWithoutNullStreams[];
 
 beforeEach(() => {
@@ -99,7 +99,7 @@ export class Up {
   }
 }
 
-/** Whether a process has ended, collected by its parent or not. */
+/** Returns whether a process has ended. A zombie counts as ended. */
 export function isGone(pid: number): boolean {
   try {
     process.kill(pid, 0);
@@ -109,7 +109,7 @@ export function isGone(pid: number): boolean {
   }
 }
 
-/** Writes the file of `up`. */
+/** Writes the configuration file that {@link Up} uses. */
 export function config(text: string): void {
   writeFileSync(
     join(dir, 'up.toml'),

@@ -1,4 +1,4 @@
-/** Files that pause, change their format midway or hide parts, in the form of media-cases.ts. */
+/** Lists test files that pause, change their format midway or hide parts, in the form of media-cases.ts. */
 import { expect } from 'vitest';
 import { audioSeconds, ffmpeg, inspect } from './media-tools.js';
 
@@ -10,7 +10,7 @@ const white = (size: string) => `-f lavfi -i color=white:d=0.4:s=${size} -f h264
 const grey = (file: string, filters: string) =>
   ffmpeg('/', '-i', file, '-vf', filters, ...'-fps_mode vfr -pix_fmt gray -f rawvideo -'.split(' '));
 
-/** To within one frame. */
+/** Returns a check that a file lasts `seconds`, to within about one frame. */
 const lasts = (seconds: number) => (file: string) => {
   const { streams, format } = inspect(file);
   expect(Number(streams[0].duration ?? format.duration)).toBeCloseTo(seconds, 1);
@@ -23,10 +23,10 @@ const PILLARBOXED = {
     expect(Math.abs(row.filter((value) => value > 128).length - (72 * 72) / 128)).toBeLessThan(2);
   },
 };
-/** The joint breaks the continuity counter. */
+/** Matches these notices and an optional `ffmpeg_error`, because joining two streams breaks the continuity counter. */
 const joined = (codes: string) => expect.stringMatching(new RegExp(`^${codes}( ffmpeg_error)?$`));
 
-/** By file name. */
+/** The irregular cases, by file name. */
 export const IRREGULAR = {
   'held-gif.gif': {
     make: `${source(0.44)} -final_delay 160`,

@@ -1,4 +1,4 @@
-/** Kills encodes as the kernel does when memory runs out. The names of their outputs let the ledger hold them. */
+/** Kills encodes as the kernel does when memory runs out. Outputs are named like chunks, so `holdFrom` holds them. */
 import { writeFileSync } from 'node:fs';
 import { until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, beforeEach, expect } from 'vitest';
@@ -40,7 +40,7 @@ export async function finish(...ids: string[]): Promise<void> {
   expect(await host.reelhost('wait --timeout 2m', ...ids)).toMatchObject({ code: 0 });
 }
 
-/** Each test of the calling suite begins with an empty ledger that holds every encode. */
+/** Makes each test of the calling suite begin with an empty ledger, and with every encode held at its start. */
 export function holdEncodes(): void {
   beforeAll(() => {
     host.keepLedger();

@@ -1,25 +1,25 @@
-/** Files as cameras, phones and downloads produce them, and what each preset must make of them. */
+/** Lists test files like those of cameras, phones and downloads, and what each preset must make of them. */
 import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
 import { IRREGULAR } from './irregular-media-cases.js';
 import { audioSeconds, colours, combing, inspect } from './media-tools.js';
 import { RECORDINGS } from './recording-cases.js';
 
-/** A failure's reason, or facts about the output. Without `notices` there must be none. */
+/** The expected reason of a failure, or facts about the output. Without `notices`, the encode must give no notice. */
 export type Outcome =
   | RegExp
   | { notices?: string; streams?: object[]; tags?: object; check?(file: string, notices: string, input: string): void };
 type Outcomes = Partial<Record<'web' | 'small' | 'archive' | 'edit' | 'audio', Outcome>>;
 /**
- * `make`: ffmpeg's arguments, and `append` those of a second part.
- * `from`: a file of {@link SOURCES}. `change` then edits the bytes.
+ * A test file and its outcomes. `make` has ffmpeg's arguments for the file, and `append` those for a second part.
+ * Instead, `from` can name a file of {@link SOURCES} to copy. `change` then edits the bytes.
  */
 export type MediaCase = Outcomes & { make?: string; append?: string; from?: string; change?(bytes: Buffer): Buffer };
 
 const V = '-f lavfi -i testsrc2=d=0.2:s=128x72';
 const A = '-f lavfi -i sine=d=0.2:r=48000';
 const GREEN = '-f lavfi -i color=0x00aa00:d=0.08';
-/** One command makes them all. */
+/** The arguments of the one ffmpeg command that creates the source files of the cases. */
 export const SOURCES = [
   '-f lavfi -i testsrc2=d=2:s=128x72 -f lavfi -i sine=d=2:r=48000 -movflags +faststart in.mp4 late-index.mp4',
   '-c:a aac in.mkv -c:v libx264 -g 12 in.ts -c:v libvpx in.webm in.avi in.mpg in.mp3 in.wav -t 0.2 short.mp4 -frames:v 1 cover.jpg',
@@ -38,7 +38,7 @@ const noCombs = (file: string) => expect(combing(file, 160)).toBeLessThan(0.9);
 const noLocation = (file: string) => expect(JSON.stringify(inspect(file))).not.toMatch(/\+10\.0/);
 
 const BT709 = { color_space: 'bt709', color_transfer: 'bt709', color_primaries: 'bt709' };
-/** Mid-tones, converted by zimg. Tone mapping must bring them back. */
+/** The RGB values of the mid-tones that `patches` converts with zimg. Tone mapping must restore them. */
 const PATCHES = [32, 32, 32, 128, 128, 128, 176, 128, 96, 64, 160, 80];
 const patches = (transfer: string) =>
   `-f lavfi -i ${['202020', '808080', 'b08060', '40a050'].map((hex) => `color=0x${hex}:d=0.12:s=32x64,format=gbrp[c${hex}];`).join('')}[c202020][c808080][cb08060][c40a050]hstack=4 -vf zscale=tin=709:pin=709:t=${transfer}:p=2020:m=2020_ncl:r=tv:npl=203,format=yuv420p10le -c:v libx265 -crf 8`;
@@ -265,5 +265,5 @@ const TRACKS: Record<string, MediaCase> = {
   },
 };
 
-/** By file name. */
+/** All cases, by file name. */
 export const CASES = { ...BROKEN, ...ODD_BUT_HEALTHY, ...VIDEO, ...TRACKS, ...IRREGULAR, ...RECORDINGS };

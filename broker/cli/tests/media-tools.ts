@@ -10,19 +10,19 @@ export function ffmpeg(cwd: string, command: string, ...more: string[]): Buffer 
   });
 }
 
-/** ffprobe's view of a file, with its packet counts. */
+/** Returns ffprobe's JSON for a file, with its packet counts. */
 export function inspect(file: string, ...more: string[]) {
   const show = '-v error -of json -show_format -show_streams -show_chapters -count_packets'.split(' ');
   return JSON.parse(execFileSync('ffprobe', [...show, ...more, file], { encoding: 'utf8' }));
 }
 
-/** The first frame as `count` RGB samples from left to right, read as BT.709 with limited range. */
+/** Returns the first frame as `count` RGB samples from left to right, read as BT.709 with limited range. */
 export function colours(file: string, count = 1): number[] {
   const rgb = `scale=${count}:1:flags=neighbor,format=yuv444p,scale=in_color_matrix=bt709:in_range=tv,format=rgb24`;
   return [...ffmpeg('/', '-i', file, '-vf', rgb, ...'-frames:v 1 -f rawvideo -'.split(' '))];
 }
 
-/** How much neighbouring lines differ, relative to lines of the same field. Above 1, the video shows combs. */
+/** Returns how much neighbouring lines differ, relative to lines of the same field. Above 1, the video shows combs. */
 export function combing(file: string, width: number): number {
   const luma = ffmpeg('/', '-i', file, ...'-pix_fmt gray -f rawvideo -'.split(' '));
   const apart = (lines: number) =>
@@ -30,7 +30,7 @@ export function combing(file: string, width: number): number {
   return apart(1) / apart(2);
 }
 
-/** The length of the decoded audio, whatever its timestamps say. */
+/** Returns the length of the decoded audio, whatever its timestamps say. */
 export function audioSeconds(file: string): number {
   return ffmpeg('/', '-i', file, ...'-ac 1 -ar 1000 -f u8 -'.split(' ')).length / 1000;
 }

@@ -1,4 +1,4 @@
-/** An owner with `[notify] on`, whose host can skip the time in which it only waits. */
+/** Helps to test `[notify] on`, with a host whose clock can skip the time in which it only waits. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { SkippingClock } from '@reelhost/fixtures/harness';
@@ -31,7 +31,7 @@ class HostTime {
 
   #skip(work: Promise<unknown>) {
     const daemons = [];
-    // Components come and go meanwhile.
+    // The list of daemons is refreshed, because components start and stop while time is skipped.
     const findDaemons = () => {
       const up = readUpStatus(this.owner.places.stateDir);
       const pids = [up?.pid, ...(up?.parts ?? []).map(({ pid }) => pid)].filter(Boolean);
@@ -46,7 +46,7 @@ function signal(pid: number, name: string): void {
   try {
     process.kill(pid, name);
   } catch {
-    // It has just ended.
+    // The process has just ended.
   }
 }
 

@@ -1,4 +1,4 @@
-/** The owner of a host that runs Python executors under `reelhost up`. */
+/** Acts as the owner of a host that runs Python executors under `reelhost up`. */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -10,7 +10,7 @@ import { User } from './user.js';
 const STT = fileURLToPath(new URL('stt.py', import.meta.url));
 const SDK = fileURLToPath(new URL('../../../sdk/python/src', import.meta.url));
 
-/** An `[[executor]]` that serves a task of the same name. */
+/** Returns an `[[executor]]` table whose executor serves a task of the same name. */
 export function python(name: string, keys = '') {
   const command = ['env', `PYTHONPATH=${SDK}`, 'python3', '-B', STT, name];
   return `[[executor]]\nname = "${name}"\ncommand = ${JSON.stringify(command)}\n${keys}\n`;
@@ -27,7 +27,7 @@ export class Owner extends User {
     this.write('home/config/config.toml', text);
   }
 
-  /** Resolves when the broker listens. */
+  /** Starts `reelhost up`, with `text` as its configuration if given, and resolves when the broker listens. */
   async up(text?: string) {
     if (text !== undefined) this.configure(text);
     const up = this.start('up');
@@ -52,7 +52,7 @@ export class Owner extends User {
     return this.ask(async (client) => (await client.inspect('job', { id })).data);
   }
 
-  /** The job when it has ended, with its result if it has one. */
+  /** Waits for a job's end, and returns the job, with its result if it has completed. */
   async ended(id: string) {
     const job = await eventually(async () => {
       const seen = await this.inspect(id);
@@ -62,7 +62,7 @@ export class Owner extends User {
     return job.state === 'completed' ? { ...job, result: (await this.ask((client) => client.result(id))).result } : job;
   }
 
-  /** The names of the jobs that have begun, in order. */
+  /** Returns the names of the jobs that have begun, in order. */
   runs() {
     return readFileSync(join(this.dir, 'runs'), { encoding: 'utf8', flag: 'a+' }).split('\n').filter(Boolean);
   }

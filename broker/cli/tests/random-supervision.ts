@@ -7,16 +7,16 @@ import { HostProperties } from './host-properties.js';
 import { JOB_OPTIONS, ONCE, taskOf, type Work } from './simulated-programs.js';
 
 const ACTIONS = 24;
-/** Longer than a fault that passes, and than the stop of a part that ignores SIGTERM. */
+/** The time for the host to settle. It outlasts a temporary fault, and the stop of a component that ignores SIGTERM. */
 const SETTLE_MS = 15_000;
-/** A stop waits five minutes for each step whose executor cannot start. */
+/** The time within which a stop must end. A stop waits five minutes for each step whose executor cannot start. */
 const STOP_WITHIN_MS = 1_800_000;
 /** How long a full disk may hold up the jobs that a stop waits for. */
 const FULL_DISK_MS = 60_000;
 const FAULTS = ['isDiskFull', 'isBrokerSlow'] as const;
 const PATIENCES: readonly Patience[] = ['all', 'unrepeatable', 'none'];
 
-/** A number for each block of the configuration. At 0 the block is missing, and a new number changes its process. */
+/** The first version of each configuration block. For most, 0 omits the block and a change alters its process. */
 const FIRST_VERSIONS = {
   script: 1,
   plain: 1,
@@ -35,11 +35,11 @@ const BLOCKS = Object.keys(FIRST_VERSIONS) as (keyof Versions)[];
 
 export class RandomSupervision {
   readonly checks: HostProperties;
-  /** By topic: the state of its generator. */
+  /** The state of each topic's random number generator. */
   readonly #series = new Map<string, number>();
   readonly #jobs: string[] = [];
   #versions: Versions;
-  /** `up` serves one request after the other. */
+  /** The chain of pending requests, because `up` serves one request after the other. */
   #requests: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly seed: number) {
@@ -107,7 +107,7 @@ export class RandomSupervision {
     this.#request(`reload ${change.join(' ')}`, async () => {
       const { plan, host } = checks;
       const versions = { ...this.#versions, ...Object.fromEntries(change) };
-      // A broker that is away or slow would find the obstacle only after the reload has been accepted.
+      // A broker that is down or slow would refuse the policy only after the reload has been accepted.
       host.isPolicyRefused = isRefused && host.broker.isUp && !host.isBrokerSlow;
       await checks.reload(textOf(versions));
       if (host.isPolicyRefused) checks.troubleAt = Date.now();
@@ -126,7 +126,7 @@ export class RandomSupervision {
     });
   }
 
-  /** A refusal is an answer like any other. */
+  /** Sends a request after the earlier ones. A refusal is only noted in the trace, and is no violation. */
   #request(text: string, send: () => Promise<unknown>): void {
     const { checks } = this;
     const begin = (): Promise<unknown> | undefined => {
@@ -159,7 +159,7 @@ export class RandomSupervision {
     const { checks } = this;
     checks.host.broken.clear();
     await checks.host.pass(SETTLE_MS);
-    // A script may wait for ever for a task that a reload has removed, and so keep its own executor from leaving.
+    // A script may wait for ever for a task that a reload has removed, and so keep its own executor from stopping.
     for (const id of checks.host.broker.isUp ? this.#jobs : []) checks.host.broker.ask('cancel', { job_id: id });
     await checks.host.pass(SETTLE_MS);
     if (checks.stop === undefined) checks.checkSettled();

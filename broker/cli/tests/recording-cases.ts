@@ -1,4 +1,4 @@
-/** Generated equivalents of what phones, browsers and broadcasts record, in the form of media-cases.ts. */
+/** Lists generated equivalents of what phones, browsers and broadcasts record, in the form of media-cases.ts. */
 import { expect } from 'vitest';
 import { colours, ffmpeg, inspect } from './media-tools.js';
 
@@ -8,7 +8,7 @@ const HABLE = 'zscale=t=linear:npl=100,format=gbrpf32le,zscale=p=709,tonemap=hab
 const hue = ([r = 0, g = 0, b = 0]: Iterable<number>) =>
   (Math.atan2(Math.sqrt(3) * (g - b), 2 * r - g - b) * 180) / Math.PI;
 
-/** The patches with white at `nits`, converted by zimg. `stated`: the file says how bright it gets. */
+/** Returns a case in which zimg converts the patches to HDR, with white at `nits`. `stated` stores that peak too. */
 function hdr(name: string, transfer: string, nits: number, stated = false) {
   const sources = PATCHES.map((hex) => `color=0x${hex}:d=0.08:s=32x64,format=gbrp[c${hex}];`).join('');
   const stack = `${sources}${PATCHES.map((hex) => `[c${hex}]`).join('')}hstack=${PATCHES.length}`;
@@ -46,7 +46,7 @@ const ENCRYPTED = /is encrypted \(DRM\) and cannot be encoded; use an unencrypte
 const FRAGMENTED = '-i in.mp4 -an -c copy -movflags frag_keyframe+empty_moov';
 const ALL_FRAMES = [{ nb_read_packets: '50' }, {}];
 
-/** By file name. */
+/** The cases of recordings, by file name. */
 export const RECORDINGS = {
   ...hdr('hlg-400.mp4', 'arib-std-b67', 400),
   ...hdr('hlg-1000.mp4', 'arib-std-b67', 1000),

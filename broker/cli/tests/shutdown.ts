@@ -4,7 +4,7 @@ import { eventually, type Owner } from './owner.js';
 
 export const ORDERS = ['executors first', 'up first'] as const;
 
-/** Resolves when `up` has ended. `between` runs after the first group has its signal. */
+/** Shuts the host down and waits for `up` to end. With `executors first`, `between` runs before `up` is signalled. */
 export async function shutDown(
   owner: Owner,
   up: Awaited<ReturnType<Owner['up']>>,

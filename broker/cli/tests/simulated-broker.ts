@@ -1,6 +1,6 @@
 /**
- * The broker's real core and journal on the test's clock, as a process that can die and answer late. Simulated programs
- * talk to it at once. Each message of the supervisor takes `delay()` milliseconds in either direction.
+ * Runs the broker's real core and journal on the test's clock, as a process that can die and answer late. Messages of
+ * simulated programs arrive at once. Each message of the supervisor takes `delay()` milliseconds in either direction.
  */
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
@@ -15,12 +15,12 @@ const { CoreBench } = await import(join(brokerFolder, 'tests/core-bench.ts'));
 // biome-ignore lint/suspicious/noExplicitAny: a frame of the local protocol
 export type Message = Record<string, any>;
 
-/** Gets what the broker pushes, and `{ type: 'closed' }` when the broker dies. */
+/** Receives what the broker pushes, and `{ type: 'closed' }` when the broker dies. */
 type Listener = (message: Message) => void;
 
 /** What the broker needs from the simulated host. */
 export interface BrokerSurroundings {
-  /** The policy file, or why the broker refuses it. */
+  /** Returns the content of the policy file, or the reason why the broker refuses it. */
   readonly readPolicy: () => HostPolicy | string;
   readonly onPolicy: (policy: HostPolicy) => void;
   readonly delay: () => number;
@@ -28,7 +28,7 @@ export interface BrokerSurroundings {
 
 export class SimulatedBroker {
   isUp = false;
-  /** The last one that it has read. */
+  /** The last policy that the broker has read. */
   policy: HostPolicy = {};
   readonly #bench = new CoreBench();
   readonly #listeners = new Map<number, Listener>();
@@ -37,7 +37,7 @@ export class SimulatedBroker {
 
   constructor(private readonly around: BrokerSurroundings) {}
 
-  /** The pids that it takes for living processes. */
+  /** The pids that the broker treats as living processes. */
   get alive(): Set<number> {
     return this.#bench.alive;
   }
@@ -84,7 +84,7 @@ export class SimulatedBroker {
     this.#afterTurn();
   }
 
-  /** One request on a connection of its own. */
+  /** Sends one request on a new connection, and returns the reply. */
   ask(type: string, fields: Message = {}): Message {
     const [connection] = this.connect({});
     const reply = this.request(connection, type, fields);
@@ -92,7 +92,7 @@ export class SimulatedBroker {
     return reply;
   }
 
-  /** Stands for `BrokerClient.connect`. */
+  /** Replaces `BrokerClient.connect`, and returns a client with only the methods that the supervisor uses. */
   async client({ runtimeId, requestTimeoutMs = 30_000 }: ClientOptions): Promise<object> {
     await wait(1);
     if (!this.isUp) throw new BrokerError('not_running', 'nothing listens');

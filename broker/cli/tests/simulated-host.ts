@@ -1,6 +1,6 @@
 /**
- * The real `runHost`, with simulated time, processes and socket. Only the policy is a real file. It replaces globals and
- * Node's modules until {@link SimulatedHost.end}, so only one can exist at a time.
+ * Runs the real `runHost` with simulated time, processes and socket. Only the policy is a real file. A simulated host
+ * replaces globals and Node's modules until {@link SimulatedHost.end}, so only one can exist at a time.
  */
 import childProcess from 'node:child_process';
 import { EventEmitter } from 'node:events';
@@ -28,26 +28,26 @@ import { planParts } from '../src/up/plan/plan.js';
 import { type Message, SimulatedBroker } from './simulated-broker.js';
 import { Program, type ProgramSurroundings } from './simulated-programs.js';
 
-/** No real process has so high a pid. */
+/** Simulated pids start above this number, which no real pid reaches. */
 const FIRST_PID = 5_000_000;
 
-/** What a test sees of the host, and its source of chance. */
+/** The callbacks through which a test observes the host and supplies random numbers. */
 export interface Observer extends Pick<ProgramSurroundings, 'below' | 'onRun'> {
-  /** The supervisor takes up a part, with a process or on standby. */
+  /** Called when the supervisor starts a component, with a process or on standby. */
   readonly onPart: (plan: PartPlan) => void;
   readonly onSpawn: (program: Program) => void;
-  /** Before the first SIGTERM. */
+  /** Called before a program receives its first SIGTERM. */
   readonly onTerminate: (program: Program) => void;
-  /** The broker has read the file. */
+  /** Called when the broker has read the policy file. */
   readonly onPolicy: (policy: HostPolicy) => void;
   readonly onLog: (event: string, fields: Message) => void;
 }
 
 export class SimulatedHost {
   readonly broker: SimulatedBroker;
-  /** Those that run, and the resident ones whose children still do. */
+  /** The programs that run, and the resident ones whose child processes still do. */
   readonly programs = new Set<Program>();
-  /** The names of the parts that die at each start. */
+  /** The names of the components that die at each start. */
   readonly broken = new Set<string>();
   isDiskFull = false;
   isBrokerSlow = false;
@@ -57,10 +57,10 @@ export class SimulatedHost {
   status: Message = {};
   exitCode: number | undefined;
   readonly #stateDir = fs.mkdtempSync(join(tmpdir(), 'reelhost-simulated-'));
-  /** Stands for `process`, so that real signals do not reach the simulated host. */
+  /** Replaces `process` as the source of signals, so that real signals do not reach the simulated host. */
   readonly #signals = new EventEmitter();
   readonly #children = new Map<number, EventEmitter>();
-  /** By name: the plan that the supervisor has taken up last. */
+  /** The plan with which the supervisor last started each component, by name. */
   readonly #parts = new Map<string, PartPlan>();
   #text = '';
   #pids = FIRST_PID;
@@ -91,7 +91,7 @@ export class SimulatedHost {
     });
   }
 
-  /** What a command asks of `up`. @throws its refusal */
+  /** Sends a request to `up`, as a command would. @throws if `up` refuses it */
   request(request: requests.UpRequest): Promise<requests.UpChanges> {
     return this.#handle(request);
   }
@@ -109,7 +109,7 @@ export class SimulatedHost {
     await vi.advanceTimersByTimeAsync(ms);
   }
 
-  /** Restores what it has replaced. */
+  /** Stops the host, restores the replaced globals and modules, and removes the state directory. */
   async end(): Promise<void> {
     this.signal('SIGTERM');
     for (let sec = 0; sec < 60 && this.exitCode === undefined; sec++) await this.pass(1_000);
@@ -179,7 +179,7 @@ export class SimulatedHost {
     });
   }
 
-  /** SIGKILL. */
+  /** Ends a simulated process as SIGKILL does. */
   kill(pid: number): void {
     this.#exit(pid, null);
     for (const program of this.programs) if (program.pid === pid) program.exit(null);
@@ -198,7 +198,7 @@ export class SimulatedHost {
     return child;
   }
 
-  /** The process that serves all tasks. */
+  /** Simulates the one process that all command tasks share. */
   #shareProcess(child: EventEmitter & { pid: number }): EventEmitter {
     const tasks = new Map<string, Program>();
     const send = ({ type, part }: Message): void => {

@@ -1,25 +1,25 @@
-/** What the simulated processes of a host do: a broker, an executor with its jobs, and one that only takes time to stop. */
+/** Simulates a host's processes: the broker, executors with their jobs, and others that only take time to stop. */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { HostPolicy } from '@reelhost/protocol';
 import type { PartPlan } from '../src/config/part.js';
 import type { Message, SimulatedBroker } from './simulated-broker.js';
 
-/** The arguments of a job. It works for `ms`, and then waits for each of its further jobs in turn. */
+/** The arguments of a job. The job works for `ms`, and then submits and awaits each job of `next` in turn. */
 export interface Work {
   readonly ms: number;
   readonly isStep?: boolean;
   readonly next?: readonly (Work & { readonly task: string })[];
 }
 
-/** An execution. */
+/** One execution of a job in a simulated executor. */
 export interface Run {
   readonly jobId: string;
   readonly task: string;
   readonly ids: Message;
   readonly isStep: boolean;
-  /** The job for which it waits. */
+  /** The id of the job for which this execution waits. */
   awaits?: string;
-  /** The broker has asked it to stop, or takes no report of it. */
+  /** Whether the broker has asked this execution to stop. */
   isUnwanted?: boolean;
 }
 
@@ -29,19 +29,19 @@ export interface ProgramSurroundings {
   readonly readPolicy: () => HostPolicy;
   /** Whether a program with this name dies before it connects. */
   readonly isBroken: (name: string) => boolean;
-  /** A seeded number below `limit`. Each topic has its own series. */
+  /** Returns a seeded random integer below `limit`. Each topic has its own series. */
   readonly below: (limit: number, topic: string) => number;
   readonly onRun: (program: Program, run: Run) => void;
 }
 
 const LOOK_EVERY_MS = 100;
 
-/** An executor serves one task that may run again, and one with this suffix that may not. */
+/** The suffix of an executor's second task, which is not idempotent. */
 export const ONCE = '.once';
-/** The timeout is longer than any simulation, so that it never ends a stop which would otherwise hang. */
+/** The options of each job. Its timeout outlasts any simulation, so it never ends a stop that would otherwise hang. */
 export const JOB_OPTIONS = { retries: 0, timeout_ms: 86_400_000 };
 
-/** The task of an executor that may run again. */
+/** Returns the name of an executor's idempotent task. */
 export function taskOf({ knownTasks, executor }: PartPlan): string {
   return knownTasks?.[0] ?? executor.replace('task:', '');
 }
@@ -61,7 +61,7 @@ export class Program {
     void this.#run();
   }
 
-  /** SIGTERM. One executor in twelve ignores it. */
+  /** Simulates SIGTERM, which one executor in twelve ignores. */
   terminate(): void {
     if (this.isTerminated) return;
     this.isTerminated = true;
@@ -70,7 +70,7 @@ export class Program {
     if (kind !== 'executor' || ms >= 50) setTimeout(() => this.exit(0), ms);
   }
 
-  /** `code` is null for SIGKILL. */
+  /** Ends the program. `code` is null for SIGKILL. */
   exit(code: number | null): void {
     if (!this.isAlive) return;
     this.isAlive = false;
@@ -93,7 +93,7 @@ export class Program {
   async #connect(): Promise<void> {
     const { broker } = this.around;
     const { executor, knownTasks } = this.plan;
-    // Its socket exists only while the policy names it.
+    // An executor's socket exists only while the policy names that executor.
     while (this.isAlive && !(broker.isUp && executor in broker.policy.executors)) await wait(LOOK_EVERY_MS);
     if (!this.isAlive || this.isTerminated) return;
     const runs = [...this.runs];
@@ -134,7 +134,7 @@ export class Program {
     this.around.broker.request(this.#connection, 'succeeded', run.ids);
   }
 
-  /** Waits as a `reelhost` command within a job does. */
+  /** Waits for the job `run.awaits` to end, as a `reelhost` command within a job does. */
   async #untilSettled(run: Run): Promise<void> {
     const { broker } = this.around;
     for (let isSettled = false; !isSettled && (await this.#isOnline(run)) && !run.isUnwanted; ) {
@@ -149,7 +149,7 @@ export class Program {
     }
   }
 
-  /** Waits for a connection. False if the run has ended meanwhile. */
+  /** Waits for a connection to the broker. Returns false if the execution has ended meanwhile. */
   async #isOnline(run: Run): Promise<boolean> {
     while (this.runs.has(run) && this.#connection === undefined) await wait(LOOK_EVERY_MS);
     return this.runs.has(run);

@@ -11,7 +11,7 @@ import {
 } from '../src/core/supervisor/host-state.js';
 import { stepHost } from '../src/core/supervisor/host-step.js';
 
-/** A running part. It is an executor, unless its name is that of another kind. */
+/** Returns a running component, which is an executor unless its name is `broker`, `bridge` or `watch`. */
 export function part(name: string, more: Partial<PresentPart> = {}): PresentPart {
   const kind = name === 'broker' || name === 'bridge' || name === 'watch' ? name : 'executor';
   return { name, kind, state: { phase: 'running' }, ...more };
@@ -21,14 +21,14 @@ export function job(jobId: string, more: Partial<RunningJob> = {}): RunningJob {
   return { jobId, task: 't', label: jobId, repeatable: false, ...more };
 }
 
-/** Each method returns what its last step does to the parts, such as `stop a`. */
+/** Drives the state machine. Each method returns its last step's effects on components, such as `stop a`. */
 export class SteppedHost {
   state: HostState;
   /** All effects of the last step. */
   effects: readonly HostEffect[] = [];
   readonly parts: readonly PresentPart[];
 
-  /** The broker is added to `parts`. */
+  /** Adds a broker to `parts` if `ownsBroker` is true. */
   constructor(parts: readonly (string | PresentPart)[], ownsBroker = true) {
     this.parts = [...(ownsBroker ? ['broker'] : []), ...parts].map((each) =>
       typeof each === 'string' ? part(each) : each,
@@ -66,7 +66,7 @@ export class SteppedHost {
     return this.step({ type: 'policyTried', revision });
   }
 
-  /** Answers the latest question with the running jobs of each part. */
+  /** Answers the latest request for a snapshot with the running jobs of each component. */
   snapshot(jobs: Record<string, RunningJob[]> = {}, more: Partial<Snapshot> = {}): string[] {
     const snapshot = {
       revision: this.state.asked,

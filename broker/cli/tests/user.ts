@@ -1,4 +1,4 @@
-/** A user with a folder and a host of their own. Commands run asynchronously, so tests can overlap. */
+/** Acts as a user with a folder and a host of their own. Commands run asynchronously, so tests can overlap. */
 import { spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -57,7 +57,7 @@ export class User {
     return this.start(...args).ended;
   }
 
-  /** The output of a command that must succeed. */
+  /** Runs a command and returns its standard output. @throws if the command fails */
   async ok(...args: string[]) {
     const { code, out, err } = await this.run(...args);
     if (code !== 0) throw new Error(`reelhost ${args.join(' ')} ended with ${code}: ${err}`);

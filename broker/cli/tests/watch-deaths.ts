@@ -57,7 +57,7 @@ function startWatch(folder: string, ...more: string[]): { child: ChildProcess; e
   return { child, ended: new Promise((resolve) => child.once('close', resolve)) };
 }
 
-/** Lines of the ledger: `begins NAME` and `ends NAME`. */
+/** Returns the ledger's lines `begins NAME` or `ends NAME`, as `what` says, for the films of one folder. */
 const lines = (what: string, folder: string): string[] =>
   readFileSync(ledger, 'utf8')
     .split('\n')
@@ -77,7 +77,7 @@ export function testDeathsAt(...stages: ('arrives' | 'begins' | 'ends' | 'is the
     home = mkdtempSync(join(tmpdir(), 'rh-deaths-'));
     ledger = join(home, 'ledger');
     writeFileSync(ledger, '');
-    // The film's link in the working folder leads to its name.
+    // The script finds the film's name through the link to it in the working folder.
     const script = `#!/bin/sh
 film=$(find . -maxdepth 1 -type l -name "*.mov" -exec readlink {} +)
 case "$film" in */film*.mov) ;; *) exec '${ffmpeg}' "$@" ;; esac
@@ -124,7 +124,7 @@ echo "ends $film" >> '${ledger}'
       const again = (victim === 'executor' || victim === 'up') && stage === 'ends' ? 1 : 0;
       expect(ends.length).toBeLessThanOrEqual(2 + again);
       expect(new Set(ends).size).toBe(2);
-      // The next look finds nothing to do.
+      // The next watch finds nothing to do.
       const before = readFileSync(ledger, 'utf8');
       expect(await startWatch(folder, '--once').ended).toBe(0);
       expect(readFileSync(ledger, 'utf8')).toBe(before);

@@ -1,6 +1,7 @@
+/** Provides a pseudo-terminal for tests of interactive commands. */
 import { requires } from '@reelhost/fixtures/harness';
 
-/** Runs a program in a window of its own. Standard input is the keyboard; its end closes the window. */
+/** A Python script that runs a program in a pseudo-terminal. Its stdin is the keyboard, and EOF closes the terminal. */
 export const WINDOW = `
 import fcntl, os, pty, select, struct, sys, termios
 pid, window = pty.fork()

@@ -26,7 +26,7 @@ it('results come in the order of after, whole or not at all, after a restart and
   expect(h.ask('result', { job_id: after[1] }).result).toBe(results[1]);
 });
 
-it('an executor that did not ask gets no results, and no order exceeds a frame', () => {
+it("only an executor that asks for them gets the dependencies' results, and only as many as fit a frame", () => {
   const h = new SharedHost({ extensionMaxFrameBytes: 65_536, extensionMaxArgsBytes: 61_440 });
   h.executor('a', { max_concurrency: 64 });
   const after = Array.from({ length: 10 }, () => h.submit('a'));

@@ -27,7 +27,7 @@ function iterationsOf(work: () => void): number {
   }
 }
 
-test('a firing that waits for the last job ends with its definition: the new one fires when it says', () => {
+test('a new definition drops a firing that waits for the last job, and fires at its own time', () => {
   const bench = new CoreBench();
   const client = bench.client();
   const worker = bench.worker(['t'], { max_concurrency: 5 });
@@ -63,7 +63,7 @@ test('cancelled schedules do not use up the limit, and only the latest are remem
   expect(declare('s9')).toBe('error');
 });
 
-test('deadlines that were taken back leave nothing behind, however far they are', () => {
+test('cancelled deadlines leave nothing behind, however far away they are', () => {
   const deadlines = new Deadlines<number>();
   deadlines.add(5_000_000, -1);
   for (let n = 0; n < 100_000; n++) deadlines.cancel(deadlines.add(86_400_000 + n * 10, n), n);
@@ -117,7 +117,7 @@ test('jobs that are cancelled at once do not take the memory of later ones', () 
   readsDisk.mockRestore();
 });
 
-test('a job that is cancelled before it is due is let go', () => {
+test('a job that is cancelled before it is due leaves no timer behind', () => {
   const bench = new CoreBench();
   const client = bench.client();
   for (const options of [{ delay: 1e8 }, { run_at: bench.wall + 1e11 }]) {
@@ -150,7 +150,7 @@ test('a plain worker is not sent what would make it drop its connection; an exec
   expect([bench.take(able, 'execute')['job_id'], bench.take(able, 'execute')['job_id']]).toEqual([tooMany, secret]);
 });
 
-test('secrets are put in only where a whole string asks for them, and weighed before', () => {
+test('a secret replaces only a whole string value, and the growth of the arguments is measured first', () => {
   const args = String.raw`{"a":"reelhost-secret:s","reelhost-secret:s":1,"b":"x reelhost-secret:s","c":"\\"reelhost-secret:s\\"","d":["reelhost-secret:s","reelhost-secret:t"],"n":1.0}`;
   const secrets = { s: 'https://h/?a="1"' };
   const put = putSecrets(args, secrets);
@@ -160,7 +160,7 @@ test('secrets are put in only where a whole string asks for them, and weighed be
   expect(measureSecrets(args, secrets)).toEqual({ held: 17, growth: Math.max(0, put.length - args.length) });
 });
 
-test('secrets are bounded: what they make of the arguments, and all of them together', () => {
+test('secrets are refused if they make the arguments too large, or exceed the limit for all secrets', () => {
   const bench = new CoreBench({ maxSecretsHeld: 1000 });
   const client = bench.client();
   const bomb = {
@@ -186,7 +186,7 @@ test('args are measured in bytes, not in characters', () => {
   expect(bench.request(plain, 'enqueue', { task: 't', args })).toMatchObject({ error: { code: 'capacity' } });
 });
 
-test('a session whose directory is missing gets it when it is opened again; one that could not be made takes no job and may be opened again', () => {
+test('reopening a session creates its missing directory, and a session without one takes no job', () => {
   const bench = new CoreBench();
   let client = bench.client();
   const open = () => bench.request(client, 'open_session', { session_id: 's1', task: 't' }).type;
@@ -206,7 +206,7 @@ test('a session whose directory is missing gets it when it is opened again; one 
   expect(bench.directories.has('s1')).toBe(true);
 });
 
-test('an idempotent op of a pinned session ends with the session when its runtime stays away', () => {
+test('an idempotent op of a pinned session ends with the session when its runtime does not reconnect', () => {
   const bench = new CoreBench();
   const client = bench.client();
   bench.request(client, 'open_session', { session_id: 's1', task: 't' });
@@ -220,7 +220,7 @@ test('an idempotent op of a pinned session ends with the session when its runtim
   expect(bench.status(client, id)).toMatchObject({ state: 'discarded', errors: [{ type: 'executor_lost' }] });
 });
 
-test('a job that is cancelled while its executor is away is not said to have stopped, unless the process is gone', () => {
+test('a job that is cancelled while its executor is disconnected counts as stopped only if the process is gone', () => {
   const bench = new CoreBench();
   const client = bench.client();
   for (const alive of [true, false]) {
@@ -237,7 +237,7 @@ test('a job that is cancelled while its executor is away is not said to have sto
   }
 });
 
-test('one executor that declares too much is shown without its tasks, and may not declare without end', () => {
+test('an executor with oversized declarations is listed without its tasks, and its tasks are limited', () => {
   const bench = new CoreBench({ maxTasksPerPeer: 300 });
   const client = bench.client();
   bench.worker(['small'], { runtime_id: 'a' });
@@ -261,7 +261,7 @@ test('one executor that declares too much is shown without its tasks, and may no
   });
 });
 
-test('an executor that was away at its time limit is told to stop when it comes back', () => {
+test("an executor that was disconnected at its job's time limit is asked to stop when it reconnects", () => {
   const bench = new CoreBench();
   const client = bench.client();
   const hello = { pid: 7, runtime_id: 'w' };
@@ -277,7 +277,7 @@ test('an executor that was away at its time limit is told to stop when it comes 
   expect(bench.status(client, id)).toMatchObject({ state: 'discarded', errors: [{ code: 5 }] });
 });
 
-test('unfinished jobs are listed page by page without a look into the history', () => {
+test('unfinished jobs are listed page by page without reading the history', () => {
   const bench = new CoreBench();
   const client = bench.client();
   const ids = [1, 2, 3].map(() => bench.enqueue(client, 't'));
@@ -288,7 +288,7 @@ test('unfinished jobs are listed page by page without a look into the history', 
   expect(page(first['next_cursor'])).toMatchObject({ data: [{ id: ids[0] }], next_cursor: null });
 });
 
-test('a report that nobody can read ends its job at the third resumed connection, and no other job', () => {
+test('an unreadable report ends its job at the third resumed connection, and no other job', () => {
   const bench = new CoreBench();
   bench.alive.add(7);
   const client = bench.client();
@@ -328,7 +328,7 @@ test('schedules in steps of a millisecond fire a limited number of times in a se
   expect(counters.enqueued).toBeLessThanOrEqual(400);
 });
 
-test('tasks that others have declared cost a job nothing', () => {
+test('the tasks that other executors have declared do not make a job more expensive', () => {
   const bench = new CoreBench();
   for (let n = 0; n < 2; n++) {
     const peer = bench.worker(['t0'], { runtime_id: `many-${n}` });

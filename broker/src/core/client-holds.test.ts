@@ -35,7 +35,7 @@ it('a hold and a job take turns, and the hold learns that a job waits', () => {
   expect(h.ask('inspect', { what: 'jobs' }).data).toHaveLength(1);
 });
 
-it('a job of the same turn goes first', () => {
+it('a job that is enqueued in the same commit batch goes before a hold', () => {
   const { h, hold } = host();
   h.send(h.producer, 'enqueue', { task: 't', args: {}, options: GPU });
   expect(hold()).toBe('refused');
@@ -106,7 +106,7 @@ it('the end of an older connection leaves the hold of a newer one alone', () => 
   expect(h.journal.load().holds).toHaveLength(1);
 });
 
-it('a frozen client loses its hold at the timeout, and an idle one that leaves its row', () => {
+it("a frozen client loses its hold at the timeout, and an idle client's row is removed when it leaves", () => {
   const { h, hold, leave } = host();
   hold();
   const job = h.submit('t', GPU);
@@ -150,7 +150,7 @@ it('a client that always waits starves no job of low priority', () => {
 it.each([
   ['says so', ({ hold }) => hold()],
   ['asks no more', ({ h }) => h.pass(5_000)],
-])('a waiting client gives up its place when it %s', (_how, giveUp) => {
+])('a waiting client gives up its position when it %s', (_how, giveUp) => {
   const rig = host();
   const { h, hold } = rig;
   const running = h.submit('t', GPU);
@@ -171,7 +171,7 @@ it('a client that waits behind a job of low priority is not starved with it', ()
   expect([wait(), h.finish(running), wait()]).toEqual(['refused', [], 'held']);
 });
 
-it('nor is it starved with an exclusive job that later jobs pass', () => {
+it('a waiting client is not starved behind an exclusive job that later jobs pass', () => {
   const { h, hold, release } = host();
   const wait = () => hold({ waits: true });
   const running = h.submit('t');
@@ -186,7 +186,7 @@ it('nor is it starved with an exclusive job that later jobs pass', () => {
   expect(h.started()).toEqual([exclusive]);
 });
 
-it('each waiter has a place of its own, which it keeps while the hold is granted', () => {
+it('each waiter has its own position in the queue, which it keeps while the hold is granted', () => {
   const { h, hold, release } = host();
   expect(hold({ waiters: [1] })).toBe('held');
   const job = h.submit('t', GPU);

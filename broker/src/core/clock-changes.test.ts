@@ -172,7 +172,7 @@ test('a clock that is set back over a cron time does not run it twice', () => {
   expect(runs()).toBe(1);
 });
 
-test('a start that was chosen stays when the clock is set back', () => {
+test("a schedule's start_at stays when the clock is set back", () => {
   const startAt = new CoreBench().wall + 30 * DAY;
   const { bench, view, jump } = host({ cron: '30 3 * * *', start_at: startAt });
   const { next_at: next } = view();
@@ -182,7 +182,7 @@ test('a start that was chosen stays when the clock is set back', () => {
   expect(next).toBeGreaterThanOrEqual(startAt);
 });
 
-test('a job that died with the host does not cost its schedule the missed time', () => {
+test('a schedule makes up for a missed firing although its last job died with the host', () => {
   const { bench, view, runs } = host({ every: { hours: 24 }, overlap: 'skip', options: { retries: 0 } });
   const started = view().last_at;
   const worker = bench.worker(['t']);

@@ -45,7 +45,7 @@ it('lets a busy coordinator and whole-host jobs take turns', () => {
   expect([h.finish(part), h.finish(whole)]).toEqual([[], [second]]);
 });
 
-it('adds to each report of a coordinator what holds up its parts or its own work', () => {
+it("adds to a coordinator's progress what blocks its parts or its own work", () => {
   const h = new SharedHost({}, { resources: { gpu: 1 } });
   h.executor('t');
   const [holder, whole] = [h.submit('t', { uses: ['gpu'] }), h.submit('t')];

@@ -24,7 +24,7 @@ test.each(KINDS)('arguments and results may have exactly the limit of %s', (_, h
   expect(states).toEqual(['completed', 'discarded']);
 });
 
-test('unfinished jobs are limited exactly, also after a restart, and a finished one makes room', () => {
+test('unfinished jobs are limited exactly, also after a restart, and a finished one frees capacity', () => {
   const bench = new CoreBench({ maxLiveJobs: 2 });
   const enqueue = () => bench.request(bench.client(), 'enqueue', { task: 't', args: {} });
   const [first, ...others] = [enqueue(), enqueue(), enqueue()];
@@ -52,7 +52,7 @@ test('secrets count until their job ends, also those that are sent again after a
   expect(enqueue('c').type).toBe('enqueued');
 });
 
-test('sessions are limited exactly, and a closed one makes room', () => {
+test('sessions are limited exactly, and a closed one frees capacity', () => {
   const bench = new CoreBench({ maxSessions: 2 });
   const client = bench.client();
   const open = (id: string) => bench.request(client, 'open_session', { session_id: id, task: 't' }).type;

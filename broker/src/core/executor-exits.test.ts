@@ -8,7 +8,7 @@ it.each([
   ['failed', { error: { type: 'TaskNotRegistered' } }, 0],
   ['failed', { error: { type: 'ValueError' } }, 1],
   ['succeeded', { result: {} }, 1],
-])('the report %s %j counts as %i finished jobs, at one exit', (type, fields, finished) => {
+])("the report %s %j counts as %i finished jobs, and only at the executor's first exit", (type, fields, finished) => {
   const h = new SharedHost({}, { executors: { t: {} } });
   const executor = h.executor('t');
   const id = h.submit('t');
@@ -24,7 +24,7 @@ it.each([
   ['a client within a job', { within_job: 'a'.repeat(32) }, undefined, []],
   ['the owner of a session', {}, 's', ['inspected']],
   ['the owner', {}, undefined, ['job_settled', 'job_settled', 'inspected', 'error']],
-])('what %s sees of the last lines of a dead executor, also after a restart', (_, hello, session_id, expected) => {
+])("%s sees a dead executor's last lines only if permitted, also after a restart", (_, hello, session_id, expected) => {
   const h = new SharedHost({}, { executors: { t: {} } });
   const executor = h.executor('t', {}, { idempotent: false, sessions: 'host' });
   if (session_id) h.ask('open_session', { session_id, task: 't' });

@@ -6,7 +6,7 @@ import { TwinHost } from '../../tests/twin-host.js';
 const GPU = { uses: ['gpu'], timeout_ms: 86_400_000 };
 const WINDOW_MS = 15_000;
 
-it('twins never share a job, a pinned session or a resource, and leave nothing held', () => {
+it('executors with one runtime id share no job, pinned session or resource, and leave nothing held', () => {
   for (let seed = 1; seed <= 24; seed++) {
     const host = new TwinHost(seed);
     expect(() => host.run(200), `seed ${seed}`).not.toThrow();
@@ -48,7 +48,7 @@ describe('a resource of an executor in another PID namespace', () => {
   });
 });
 
-it("Tay's client keeps a resource over a reconnect, until it reports the work that it went on with", () => {
+it("Tay's client keeps a resource over a reconnect, until it reports the job that it kept running", () => {
   const h = new SharedHost({}, { resources: { gpu: 1 } });
   const first = h.plainWorker(['a'], { runtime_id: 'worker' });
   h.executor('b');

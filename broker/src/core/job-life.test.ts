@@ -8,7 +8,7 @@ import { expect, test } from 'vitest';
 import { CoreBench } from '../../tests/core-bench.js';
 import { JOB_TRANSITIONS, moveJob } from './model/job.js';
 
-test('every cell of the transition table: allowed moves are made, all others throw', () => {
+test('every move that the transition table allows is made, and all others throw', () => {
   const allowed = new Set([
     'scheduled available',
     'scheduled cancelled',
@@ -182,7 +182,7 @@ test('the time limit of a job waits while its work is held', () => {
   expect(bench.take(worker, 'cancel_execution')).toMatchObject({ ...ids, reason: 'timeout' });
 });
 
-test('on a plain connection a time limit settles at once, but the slot stays taken until the worker reports', () => {
+test('on a plain connection a timeout settles the job at once, but its slot stays taken until the report', () => {
   const bench = new CoreBench();
   const client = bench.client();
   const worker = bench.plainWorker(['t']);
@@ -244,7 +244,7 @@ test('an executor of the extension that is cut off may come back within its wind
   expect(bench.has(again, 'execute')).toBe(true);
 });
 
-test('one that does not come back loses its execution: executor_lost, at once when its process is gone', () => {
+test('a job fails with executor_lost if its executor does not reconnect, at once if the process is gone', () => {
   const bench = new CoreBench();
   const client = bench.client();
   bench.alive.add(1).add(2);
@@ -276,7 +276,7 @@ test('the same process that comes back without an execution it never began gets 
   expect(bench.take(again, 'execute')).toMatchObject({ job_id: id, attempt: 1 });
 });
 
-test('an idempotent op is run again without anyone noticing, but not for ever', () => {
+test('an interrupted idempotent op runs again in the same attempt, and fails at the third interruption', () => {
   const bench = new CoreBench();
   const client = bench.client();
   const args = { args: { op: 'stat' } };
@@ -337,7 +337,7 @@ test('a waiting cancel answers stopped: false when the time is over', () => {
   expect(bench.take(client, 'cancelled')).toMatchObject({ status: 'cancelled', stopped: false });
 });
 
-test('late, repeated and foreign reports: accepted, accepted, unknown_execution', () => {
+test('late and repeated reports are accepted, and one for an unknown execution is refused', () => {
   const bench = new CoreBench();
   const client = bench.client();
   const worker = bench.worker(['t']);
@@ -488,7 +488,7 @@ test('nobody takes an execution from a connection that is open, not even with it
   expect(bench.request(client, 'result', { job_id: jobId })['result']).toBe('mine');
 });
 
-test('an executor that stops reports `interrupted`: idempotent work runs elsewhere at once, other work is lost honestly', () => {
+test('after the report `interrupted`, idempotent work runs elsewhere at once, and other work fails', () => {
   const bench = new CoreBench();
   const client = bench.client();
   const idempotent = { t: { idempotent: true } };

@@ -112,7 +112,7 @@ describe('the op of a supervised executor', () => {
     expect(h.executorOf(id)).toBe(isFree ? h.builtIn : undefined);
   });
 
-  it('is neither dropped nor added by another user who takes its name as a runtime id', () => {
+  it("is neither dropped nor added by another user who uses that executor's name as a runtime id", () => {
     const h = new Host();
     h.disconnect(h.startModel());
     h.disconnect(h.executor('media', { runtime_id: 'model', isForeign: true }, { ops: ['stage'] }));
@@ -160,7 +160,7 @@ describe('the op of a supervised executor', () => {
         h.restartBroker();
       },
     ],
-  ])('waits for it through %s, and holds up no other op', (_, leave) => {
+  ])('waits for that executor through %s, and holds up no other op', (_, leave) => {
     const h = new Host();
     leave(h, h.startModel());
     const id = h.op('ffprobe');

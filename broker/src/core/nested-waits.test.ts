@@ -58,7 +58,7 @@ describe.each([
     expect(h.started()).toEqual([part, inner]);
   });
 
-  it('holds the jobs of a passive wait without failing it, and starts the own work behind them', () => {
+  it('holds the jobs of a passive wait without failing it, and starts a job that the script then awaits', () => {
     const { h, script } = running();
     hold(h);
     const [queued, own] = [h.submit('work'), h.submit('work')];
@@ -84,7 +84,7 @@ describe.each([
     expect([h.started(), heldJobs(h)[0].awaits_queue]).toEqual([[part], undefined]);
   });
 
-  it('holds the job again when the wait is over, and starts the next one', () => {
+  it('holds a job again when the wait for it is over, and starts the next awaited job', () => {
     const { h, script } = running();
     hold(h);
     const [dropped, awaited] = [h.submit('late'), h.submit('late')];
@@ -94,7 +94,7 @@ describe.each([
     expect(h.started()).toEqual([awaited]);
   });
 
-  it('holds a job for which only a person waits, or the leftover of a script that has ended', () => {
+  it('holds a job for which only a person, or a leftover program of an ended script, waits', () => {
     const { h, script } = running();
     hold(h);
     h.finish(script);
@@ -109,7 +109,7 @@ describe("a passive wait for a script's own jobs", () => {
   const submitFrom = (h: SharedHost, script: string): string => h.enqueue(h.client({ from_job: script }), 'work');
   const drainFully = (h: SharedHost): void => h.reload({ draining: true, starts_own_jobs: true });
 
-  it('starts them only with starts_own_jobs, also on a paused host, and says so before', () => {
+  it('starts them only with starts_own_jobs, also on a paused host, and the stats announce that', () => {
     const { h, script } = running();
     pause(h);
     const [other, , own] = [h.submit('work'), submitFrom(h, script), submitFrom(h, script)];
@@ -164,7 +164,7 @@ it('holds the job of a suspended script until that continues, but not that of an
   expect(h.finish(script, 'progress', { progress: { stage: 'running' } })).toEqual([held]);
 });
 
-it.each([{}, PASSIVE])('gives an awaited job to a draining executor only if that cannot stop first: %j', (hello) => {
+it.each([{}, PASSIVE])('gives an awaited job to a draining executor only if it runs the waiter: %j', (hello) => {
   const { h, script } = running();
   h.reload({ executors: { script: { draining: true }, work: { draining: true } } });
   h.submit('script');
@@ -173,7 +173,7 @@ it.each([{}, PASSIVE])('gives an awaited job to a draining executor only if that
   expect(h.started()).toEqual([beside]);
 });
 
-it('does not call a wait with a time limit endless', () => {
+it('does not report a wait with a time limit as endless', () => {
   const h = new SharedHost();
   h.executor('script', { max_concurrency: 1 });
   const [script, id] = [h.submit('script'), h.submit('script')];
@@ -181,7 +181,7 @@ it('does not call a wait with a time limit endless', () => {
   expect([endless({ timed_wait: true }), endless({})]).toEqual([undefined, expect.stringContaining('all slots')]);
 });
 
-it('calls a passive wait for a job that needs its own slot endless', () => {
+it("reports a passive wait as endless if the awaited job needs the waiter's slot", () => {
   const h = new SharedHost();
   h.executor('script', { max_concurrency: 1 });
   const [script, id] = [h.submit('script'), h.submit('script')];
@@ -189,7 +189,7 @@ it('calls a passive wait for a job that needs its own slot endless', () => {
   expect(data.waiting.endless).toContain('all slots');
 });
 
-it.each([false, true])('lists the jobs that need the queue, and those behind them; timed: %s', (timed_wait) => {
+it.each([false, true])('lists the jobs that wait for a queued job or for the resume; timed: %s', (timed_wait) => {
   const h = new SharedHost();
   for (const task of ['script', 'other', 'work']) h.executor(task, { max_concurrency: 1 });
   const [script, other, , queued, own] = ['script', 'other', 'work', 'work', 'script'].map((task) => h.submit(task));
@@ -232,13 +232,13 @@ it('lists a job as stalled until the start time of the job that it waits for', (
   expect(heldJobs(h).map(({ stalled }) => stalled)).toEqual([undefined, undefined]);
 });
 
-describe('a script whose job is lost in a stop', () => {
+describe('a script whose awaited job is lost in a stop', () => {
   const ALL_DRAIN = { draining: true, executors: { script: { draining: true }, work: { draining: true } } };
 
   it.each([
     ['an awaited job', () => ({})],
     ['a step', (parent) => ({ parent, step: 'a' })],
-  ])('cannot succeed without %s', (_, options) => {
+  ])('fails despite its own success if the lost job is %s', (_, options) => {
     const { h, script } = running({ idempotent: false });
     const inner = h.submit('work', options(script));
     wait(h, script, inner);
@@ -249,7 +249,7 @@ describe('a script whose job is lost in a stop', () => {
     expect(h.job(script)).toMatchObject({ state: 'discarded', error: { type: 'executor_lost' } });
   });
 
-  it('starts over if it may', () => {
+  it('starts over if it is allowed to run again', () => {
     const { h, script } = running();
     h.executor('once', {}, { idempotent: false });
     const inner = h.submit('once');

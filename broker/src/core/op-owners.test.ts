@@ -68,7 +68,7 @@ it.each([
   expect(opOf({} as Core, { op: null, args } as Job)).toBe(op);
 });
 
-it('a job waits for its busy owner, and holds up nothing', () => {
+it('a job waits for the busy executor that owns its op, and holds up no other job', () => {
   const bench = new CoreBench();
   const client = bench.client();
   const other = general(bench);
@@ -83,7 +83,7 @@ it('a job waits for its busy owner, and holds up nothing', () => {
   expect(orderedOp(bench, waveform)).toBe('waveform');
 });
 
-it('jobs that waited before anybody listed their op are sorted, the oldest first', () => {
+it('jobs that waited before any executor listed their op go to the right executors, the oldest first', () => {
   const bench = new CoreBench();
   const client = bench.client();
   const ops = ['stage', 'waveform', 'stage', 'waveform'];
@@ -118,7 +118,7 @@ it('a pinned session stays with its process, except for the ops of owners', () =
   }
 });
 
-describe('an op whose owner is away', () => {
+describe('an op whose owner is disconnected', () => {
   it.each([
     ['died', (bench: CoreBench, waveform: number) => bench.disconnect(waveform)],
     [
@@ -138,7 +138,7 @@ describe('an op whose owner is away', () => {
     expect(orderedOp(bench, back)).toBe('waveform');
   });
 
-  it('fails when the owner stays away', () => {
+  it('fails when the owner does not reconnect', () => {
     const bench = new CoreBench();
     const client = bench.client();
     const other = general(bench);

@@ -69,7 +69,7 @@ it('a job is foreign if another user has submitted, scheduled, served or cancell
   expect(partsIn(h, ...ids, cancelled)).toEqual(expected);
 });
 
-it("the mark passes to dependents, except the owner's commands that ran", () => {
+it("dependents of a foreign job are foreign too, except the owner's commands that ran", () => {
   const h = new SharedHost();
   h.executor('ours');
   h.executor('theirs', FOREIGN);
@@ -96,7 +96,7 @@ it('a retry clears a foreign cancel, but not a foreign run, whose output is stil
   expect(partsIn(h, served, cancelled)).toEqual(['served', undefined]);
 });
 
-it("only the owner's retry runs a job with an order again, and nobody's leaves one behind", () => {
+it('another user cannot retry a job with an order, nor a job on which such a job depends', () => {
   const h = new SharedHost();
   const [gate, alone] = [h.submit('t'), h.submit('t')];
   const step = h.submit('t', { after: [gate] });

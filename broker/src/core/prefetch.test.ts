@@ -32,7 +32,7 @@ it.each([
   ['jobs of the task may not run again', 5, {}, false, 1],
   ['the executor has not asked for it', 5, { prefetch: 0 }, true, 1],
   ['the executor speaks plain Tay', 5, { extensions: [] }, true, 1],
-])('when %s, it has so many orders', (_, ms, fields, idempotent, expected) => {
+])('an executor gets prefetched jobs only if it is safe and useful: %s', (_, ms, fields, idempotent, expected) => {
   const bench = new CoreBench();
   const connection = executor(bench, fields, idempotent);
   afterOneJob(bench, connection, ms);
@@ -50,7 +50,7 @@ it('a free slot elsewhere comes first', () => {
   expect([orders(bench, first).length, orders(bench, other).length]).toEqual([before, 6]);
 });
 
-it('orders that waited too long come back, cost no attempt, and no more follow until a job is quick again', () => {
+it('prefetched jobs that are given back cost no attempt, and no more follow until a job is quick again', () => {
   const bench = new CoreBench();
   const connection = executor(bench);
   afterOneJob(bench, connection, 5);

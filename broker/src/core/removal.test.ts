@@ -61,7 +61,7 @@ it('lets no other user of a shared socket remove a job', () => {
   expect(h.job(job_id).state).toBe('cancelled');
 });
 
-it('counts a batch of ends in one push, without ops, parts and earlier jobs', () => {
+it('reports many ended jobs in one push, and leaves out ops, parts and earlier jobs', () => {
   const h = host();
   cancelled(h);
   h.pass(10);

@@ -23,7 +23,7 @@ function loadsFor(h: ResidentHost, tasks: string): string {
   return loads;
 }
 
-describe('the executor that makes way', () => {
+describe('the executor that is evicted', () => {
   it('is not a small one that fits beside each of two large ones', () => {
     const h = models(24, { s: 2, a: 20, b: 20 });
     expect(loadsFor(h, 'sasbababsabs')).toBe('abababab');
@@ -40,7 +40,7 @@ describe('the executor that makes way', () => {
     expect(h.states).toBe('a loaded,b loaded,c unloading');
   });
 
-  it('are several if none suffices alone, but none that can stay', () => {
+  it('is joined by others if its exit does not suffice, but by none that can stay', () => {
     const h = models(24, { s: 2, a: 7, b: 7, c: 7 });
     loadsFor(h, 'a');
     h.submit('other', { uses: { vram: 15 } });
@@ -61,7 +61,7 @@ describe('the executor that makes way', () => {
     expect([h.load('a'), h.states, h.exit('a')]).toEqual([[], 's loaded,a unloading', [encode]]);
   });
 
-  it('are all for a job that needs the whole host', () => {
+  it('is every resident executor for a job that needs the whole host', () => {
     const h = models(24, { s: 2, a: 20 });
     const alone = h.submit('other', { exclusive: true });
     expect([h.states, h.exit('s'), h.exit('a')]).toEqual(['s unloading,a unloading', [], [alone]]);

@@ -78,7 +78,7 @@ describe('a mistyped task', () => {
     expect(h.states).toBe('b loaded');
   });
 
-  it('keeps the resources from no job, and does not unload a model between its regular jobs again', () => {
+  it('blocks no other job, and does not cause a model to be unloaded again between its regular jobs', () => {
     const h = twoModels();
     h.submit('typo');
     search(h);

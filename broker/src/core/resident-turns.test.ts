@@ -36,7 +36,7 @@ describe('with turn_ms', () => {
   it.each([
     [{}, 40],
     [TURN, 2],
-  ])('%j, twenty files for an encode and two models cost %i loads', (rules, loads) => {
+  ])('with the rules %j, twenty files for an encode and two models cause %i loads', (rules, loads) => {
     const { h, first } = working(rules);
     h.pass(600_000);
     for (let file = 0; file < 20; file++) for (const task of ['other', 'a', 'b']) h.submit(task, GPU);
@@ -71,7 +71,7 @@ describe('with turn_ms', () => {
     expect([h.finish(third), h.exit('b')]).toEqual([[], [encode]]);
   });
 
-  it('an executor without a job makes way at once', () => {
+  it('an executor without a job is evicted at once', () => {
     const { h, first } = working();
     const encode = h.submit('other', GPU);
     expect([h.finish(first), h.states, h.exit('b')]).toEqual([[], 'b unloading', [encode]]);
@@ -93,7 +93,7 @@ describe('with turn_ms', () => {
   it.each([
     ['named units', { units: { gpu: ['0'] } }],
     ['a count', { resources: { gpu: 1 } }],
-  ])("jobs pass a client's request for %s, which keeps its place before later encodes", (_, policy) => {
+  ])("jobs pass a client's request for %s, which stays ahead of later encodes", (_, policy) => {
     const { h, first } = working(TURN, policy);
     h.ask('hold', RELAY);
     const [, second, third] = [h.submit('other', GPU), h.submit('b'), h.submit('b', { exclusive: true })];
@@ -121,7 +121,7 @@ describe('with turn_ms', () => {
     expect([h.started(), h.finish(first), h.finish(copy)]).toEqual([[copy], [], [large]]);
   });
 
-  it('a job takes nothing from work that runs', () => {
+  it("a job waits for the units that a running job holds, even during its executor's turn", () => {
     const { h, first } = working(TURN, { units: { gpu: ['0', '1'] } });
     const [encode, both] = [h.submit('other', GPU), h.submit('b', { uses: { gpu: 2 } })];
     expect([h.started(), h.finish(first), h.finish(encode)]).toEqual([[encode], [], [both]]);

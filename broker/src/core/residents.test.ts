@@ -126,7 +126,7 @@ describe('the hold of a resident executor', () => {
 });
 
 describe('a turn', () => {
-  it('lets jobs pass those of another resident executor for ten times the start', () => {
+  it('lets jobs pass those of another resident executor for ten times as long as the start took', () => {
     const h = twoModels();
     const [b1, a1, b2] = ['b', 'a', 'b', 'b'].map((task) => h.submit(task));
     h.started();
@@ -139,7 +139,7 @@ describe('a turn', () => {
   it.each([
     ['a higher priority', (h) => h.submit('a', { priority: 1 })],
     ['an encode behind such a job', (h) => [h.submit('a'), h.submit('other', GPU)]],
-  ])('does not pass %s', (_, submit) => {
+  ])('does not let a job pass %s', (_, submit) => {
     const h = twoModels();
     const first = h.submit('b');
     submit(h);
@@ -148,7 +148,7 @@ describe('a turn', () => {
     expect([h.finish(first), h.exit('b'), h.states]).toEqual([[], [], 'a loading']);
   });
 
-  it('covers steps', () => {
+  it('applies to steps too', () => {
     const h = twoModels();
     const step = script(h);
     const [b1, a1, b2] = ['b', 'a', 'b'].map((task) => step(task));
@@ -242,7 +242,7 @@ describe('the start after an overdue one', () => {
   it.each([
     ['has loaded', (h) => [h.pass(480_000), h.load('a'), h.exit('a'), h.submit('a')]],
     ['has crashed', (h) => h.exit('a')],
-  ])('is the last with a longer limit if it %s', (_, end) => {
+  ])('is the last start with a longer limit if the executor %s', (_, end) => {
     const h = new ResidentHost({ a: { timeout_ms: 3_600_000 } });
     hang(h);
     end(h);

@@ -17,7 +17,7 @@ function expectStart(bench: CoreBench, downMs: number, setBackMs: number, waitMs
 test.each([
   ['goes on where it was', 0, 600],
   ['is at most the longest backoff if the clock was set back', DAY_MS, 75_000],
-])('the wait for a retry %s', (_, setBackMs, waitMs) => {
+])('after a restart, the wait for a retry %s', (_, setBackMs, waitMs) => {
   const bench = new CoreBench();
   const worker = bench.worker(['t']);
   bench.enqueue(bench.client(), 't', { retries: 1 });
@@ -28,7 +28,7 @@ test.each([
 test.each([
   ['goes on where it was', 0, 100_000],
   ['is at most its own length if the clock was set back', DAY_MS, 120_000],
-])('a delay %s', (_, setBackMs, waitMs) => {
+])('after a restart, a delay %s', (_, setBackMs, waitMs) => {
   const bench = new CoreBench();
   bench.enqueue(bench.client(), 't', { delay: 120 });
   expectStart(bench, 20_000, setBackMs, waitMs);

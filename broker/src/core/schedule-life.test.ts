@@ -96,7 +96,7 @@ test('overlap: skip drops a firing while the last job runs, queue lets it wait, 
 }); // prettier-ignore
 
 test.each(['skip', 'queue'])(
-  'a change from allow to %s minds a job older than the last, also after a restart',
+  'a change from allow to %s respects a job older than the last, also after a restart',
   (overlap) => {
     const bench = new CoreBench();
     const declared = { task: 't', every: { seconds: 10 }, declaration_id: 'd' };
@@ -156,7 +156,7 @@ test.each([
   expect(new Date(found).toISOString()).toBe(new Date(expected).toISOString());
 }); // prettier-ignore
 
-test('what latest makes up for is the last slot that was missed', () => {
+test('the catch-up rule `latest` fires for the last time that was missed', () => {
   for (const [timing, slot] of [
     [{ every: { seconds: 10 }, delay: 10 }, 50_000],
     [{ cron: '* * * * *', delay: 60 }, 180_000],
@@ -237,7 +237,7 @@ test('a wall clock set back an hour does not stall an interval', () => {
   expect(runs(bench, worker)).toBe(1);
 });
 
-test('a name for its jobs does not make a new schedule', () => {
+test("adding a name for its jobs does not reset a schedule's times", () => {
   const bench = new CoreBench();
   const client = bench.client();
   const declare = (options: object) =>

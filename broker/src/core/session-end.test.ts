@@ -60,7 +60,7 @@ test('two living processes may share a runtime id: the session stays with the on
   expect(state(bench, client)).toBe('open');
 });
 
-test('the same process on a new connection goes on with its session; one that stays away loses it when the window is over', () => {
+test('a process that reconnects keeps its session, and one that does not loses it after the resume window', () => {
   const bench = new CoreBench();
   const client = bench.client();
   bench.disconnect(pinned(bench, client, 7));
@@ -132,7 +132,7 @@ test('a lost session that nobody closes is closed after its time, restart or not
   expect(bench.wakeIn).toBeNull();
 });
 
-test('of lost sessions only so many are kept, the latest; they do not keep a new one out', () => {
+test('only the latest lost sessions are kept, and they do not prevent a new one from opening', () => {
   const bench = new CoreBench({ maxLostSessions: 2, maxSessions: 3 });
   const client = bench.client();
   for (const id of ['a', 'b', 'c']) lose(bench, client, id);
@@ -150,7 +150,7 @@ test('a lost session that is closed leaves nothing behind', () => {
   expect([bench.stats['sessions_open'], bench.wakeIn]).toEqual([0, null]);
 });
 
-test('an executor is never given more than it can name when it comes back', () => {
+test('an executor never gets more jobs than it can list when it reconnects', () => {
   const bench = new CoreBench({ queueConcurrency: 65_535 });
   const client = bench.client();
   const hello = { runtime_id: 'w', pid: 7, max_concurrency: 65_535 };

@@ -60,7 +60,7 @@ test('opening twice answers the same session; another task, a closed and an unkn
   expect(enqueueIn(bench, client, 'x')).toMatchObject({ error: { code: 'session_closed' } });
 });
 
-test('a job of another task than the session’s is refused, also while one runs; what its ids mean stays', () => {
+test('a session refuses a job of another task, also while one runs, and still recognises a repeated id', () => {
   const bench = new CoreBench();
   const client = bench.client();
   open(bench, client);
@@ -93,7 +93,7 @@ test('one job at a time; the same id is answered with the same job, other argume
   expect(enqueueIn(bench, client, 'op2')).toMatchObject({ type: 'enqueued' });
 });
 
-test('an id of another session, or of a job without one, is no conflict but a refusal', () => {
+test('the submission id of a job outside the session is refused, not answered as a conflict', () => {
   const bench = new CoreBench();
   const client = bench.client();
   open(bench, client);
@@ -170,7 +170,7 @@ test('an executor that does not stop in time does not hold a closing session', (
   expect(bench.request(worker, 'succeeded', { ...ids, result: 1 })['type']).toBe('accepted');
 });
 
-test('work that outlived the close of its session is told to have stopped once its executor reports', () => {
+test('a repeated close_session answers stopped: true only once the executor has reported', () => {
   const bench = new CoreBench();
   const client = bench.client();
   const worker = bench.worker([TASK]);

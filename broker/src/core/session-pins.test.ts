@@ -25,7 +25,7 @@ it.each([
   expect([bench.unpins.length, bench.has(ffmpeg, 'execute')]).toEqual([rounds, rounds === 0]);
 });
 
-it('an added op starts after the copies', () => {
+it("an added op starts after the session's pins have been copied", () => {
   const { bench, waveform, enqueue } = pinnedSession();
   enqueue('waveform');
   bench.pass(1_000);
@@ -34,7 +34,7 @@ it('an added op starts after the copies', () => {
   expect(bench.has(waveform, 'execute')).toBe(true);
 });
 
-it('it fails if they do not fit, and the session goes on', () => {
+it('an added op fails if the copies of the pins do not fit, and the session goes on', () => {
   const { bench, client, ffmpeg, waveform, enqueue } = pinnedSession();
   const id = enqueue('waveform');
   bench.unpins[0]('ENOSPC');
@@ -46,7 +46,7 @@ it('it fails if they do not fit, and the session goes on', () => {
   expect([bench.has(waveform, 'execute'), bench.has(ffmpeg, 'execute')]).toEqual([false, true]);
 });
 
-it('after its cancellation the next job waits for the copies, but does not fail with them', () => {
+it('after an added op is cancelled, the next job waits for the copies, but does not fail with them', () => {
   const { bench, client, ffmpeg, enqueue } = pinnedSession();
   bench.request(client, 'cancel', { job_id: enqueue('waveform') });
   enqueue('stage');
@@ -55,7 +55,7 @@ it('after its cancellation the next job waits for the copies, but does not fail 
   expect(bench.has(ffmpeg, 'execute')).toBe(true);
 });
 
-it('the directory is not removed under a copy', () => {
+it("the session's directory is not removed while a pin is being copied", () => {
   const { bench, client, waveform, enqueue } = pinnedSession();
   enqueue('waveform');
   bench.send(client, 'close_session', { session_id: 's' });

@@ -34,7 +34,7 @@ describe('resources', () => {
     expect([h.started(), h.finish(first), h.finish(large)]).toEqual([[first, rest, free], [large], [late]]);
   });
 
-  it('stay claimed while a later job has the slot', () => {
+  it("stay claimed for a waiting job while a later job occupies its executor's slot", () => {
     const h = host();
     h.executor('a', { max_concurrency: 1 });
     h.executor('b');
@@ -173,7 +173,7 @@ describe('an orderly stop', () => {
         h.pass(100);
       },
     }),
-  )('%s never uses up a job', (_, stop) => {
+  )('%s costs a job no attempt', (_, stop) => {
     const h = host();
     const id = h.submit('t', { retries: 1 });
     for (let n = 0; n < 5; n++) stop(h, id);
@@ -212,7 +212,7 @@ describe('a job that kills its executor', () => {
     expect(h.started()).toEqual([good, bad]);
   });
 
-  it('costs the jobs nothing that were prefetched behind it', () => {
+  it('adds no interruption to the jobs that were prefetched behind it', () => {
     const h = host({ executors: { t: {} } });
     const connection = h.executor('t', { max_concurrency: 1, prefetch: 8 });
     const [quick, bad, good] = [h.submit('t'), h.submit('t'), h.submit('t')];
@@ -221,7 +221,7 @@ describe('a job that kills its executor', () => {
     expect([bad, good].map((id) => h.job(id).interruptions)).toEqual([1, 0]);
   });
 
-  it.each([false, true])('names the signal and spares its neighbour (report first: %s)', (isReportFirst) => {
+  it.each([false, true])('fails naming the signal, and no other job does (report first: %s)', (isReportFirst) => {
     const h = host({ executors: { t: {} } });
     const [bad, good] = [h.submit('t'), h.submit('t')];
     expect([1, 2, 3].map(() => kill(h, h.executor('t'), isReportFirst))).toEqual([2, 2, 1]);

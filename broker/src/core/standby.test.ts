@@ -64,7 +64,7 @@ describe('an idle executor', () => {
     expect(h.started()).toEqual([job]);
   });
 
-  it('counts from the end of its last job', () => {
+  it('counts its idle time from the end of its last job', () => {
     const h = new Host();
     h.executor('t');
     const job = h.submit('t', LONG);
@@ -136,7 +136,7 @@ describe('an executor on standby', () => {
   it.each([
     ['fails', (h) => h.ask('executor_exited', { name: 't', reason: 'exited with code 78' })],
     ['hangs', (h) => h.pass(30_000)],
-  ])('releases later jobs when its start %s, and charges no attempt', (_, fail) => {
+  ])('unblocks later jobs when its start %s, and costs its job no attempt', (_, fail) => {
     const h = new Host().stopped();
     h.executor('other');
     const [first, second] = [h.submit('t', { uses: ['gpu'] }), h.submit('other', { uses: ['gpu'] })];

@@ -55,21 +55,24 @@ describe('an execution that a plain executor has dropped', () => {
     expect(h.take(h.producer, 'cancelled')['stopped']).toBe(true);
   });
 
-  it.each(['a reconnect', 'a restart of the broker'])('keeps only its resources after %s, for the window', (event) => {
-    const { h, worker, next, pong } = cancelled(GPU);
-    h.pass(1000);
-    pong();
-    const { ping_id } = h.take(worker, 'ping');
-    if (event === 'a reconnect') h.disconnect(worker);
-    else h.crash();
-    const again = h.plainWorker(['t'], { runtime_id: 'w' });
-    // Its `started` may have been lost with the connection, so no pong proves anything now.
-    expect(h.request(again, 'pong', { ping_id }).type).toBe('accepted');
-    h.pass(14_000);
-    expect([h.started(), h.has(again, 'ping')]).toEqual([[], false]);
-    h.pass(1200);
-    expect(h.started()).toEqual([next]);
-  });
+  it.each(['a reconnect', 'a restart of the broker'])(
+    'keeps only its resources after %s, for the resume window',
+    (event) => {
+      const { h, worker, next, pong } = cancelled(GPU);
+      h.pass(1000);
+      pong();
+      const { ping_id } = h.take(worker, 'ping');
+      if (event === 'a reconnect') h.disconnect(worker);
+      else h.crash();
+      const again = h.plainWorker(['t'], { runtime_id: 'w' });
+      // Its `started` may have been lost with the connection, so no pong proves anything now.
+      expect(h.request(again, 'pong', { ping_id }).type).toBe('accepted');
+      h.pass(14_000);
+      expect([h.started(), h.has(again, 'ping')]).toEqual([[], false]);
+      h.pass(1200);
+      expect(h.started()).toEqual([next]);
+    },
+  );
 });
 
 describe('work that may run keeps its slot until its report', () => {

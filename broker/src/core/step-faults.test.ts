@@ -84,7 +84,7 @@ describe('an interrupted step', () => {
     expect(h.started()).toEqual([inner]);
   });
 
-  it('fails for lack of a loan together with its waiting steps', () => {
+  it('fails, and its waiting steps are cancelled, if it cannot borrow its resources any more', () => {
     const { h, script } = running({}, { resources: { gpu: 1, cpu: 1 } });
     const outer = step(h, script, 'outer', { uses: ['cpu'], retries: 1 });
     h.started();
@@ -107,7 +107,7 @@ it('gives no unit twice when a coordinating step is cancelled before its part', 
   expect([h.started(), h.finish(part)]).toEqual([[], [next]]);
 });
 
-it('lets a coordinating step lend nothing after a restart of the broker', () => {
+it("does not lend a coordinating step's unit to a second part after a restart of the broker", () => {
   const { h, script } = running({}, { units: { gpu: ['0'] } });
   const encode = step(h, script, 'encode', GPU);
   h.started();
@@ -166,7 +166,7 @@ describe('the end of an attempt', () => {
     expect(h.started()).toEqual([script]);
   });
 
-  it('must come before a retry, which a resent cancel would end', () => {
+  it('must be reported before a retry is accepted, because a resent cancel would end the retry', () => {
     const { h, script } = running();
     const inner = step(h, script, 'a');
     h.started();
@@ -212,7 +212,7 @@ describe('the end of an attempt', () => {
     expect(h.started()).toEqual([script]);
   });
 
-  it('is made up for in a journal of 0.5.0, where a step could outlive its attempt', () => {
+  it('cancels the steps that have outlived their attempt in a journal of 0.5.0', () => {
     const { h, script } = running();
     const inner = step(h, script, 'a', {}, 'unserved');
     h.journal.database.exec("UPDATE steps SET asked_in = 'an earlier attempt'");
@@ -244,7 +244,7 @@ it('cleans up only when the step of a failed job has stopped', () => {
   expect(h.started()).toEqual([cleanup]);
 });
 
-it('starts no job after a failed step that has been replaced', () => {
+it('does not start a job that depends on a failed step which has been replaced', () => {
   const { h, script } = running({ retries: 1 });
   const old = step(h, script, 'a');
   const later = h.submit('work', { after: [old] });

@@ -79,7 +79,7 @@ describe('the record of a step', () => {
     });
   });
 
-  it('tells a resent request from a second use of the name, also after a restart', () => {
+  it('distinguishes a resent request from a second use of the name, also after a restart', () => {
     const { h, script } = running();
     const step = h.step(script, 'a', { submission_id: 'first' });
     h.started();
@@ -133,7 +133,7 @@ describe('the record of a step', () => {
   });
 });
 
-describe('one job', () => {
+describe('a job with steps', () => {
   it('is cancelled with its nested steps, and has stopped only when they have', () => {
     const { h, script } = running();
     const outer = h.step(script, 'outer');
@@ -161,7 +161,7 @@ describe('one job', () => {
     expect(h.ofStep(script, 'b').error).toMatchObject({ reason: 'parent' });
   });
 
-  it('fails if it ends before its step, unless only an earlier attempt wanted that', () => {
+  it('fails if it ends before its step, unless only an earlier attempt requested that step', () => {
     const { h, script } = running();
     const step = h.step(script, 'a', LONG);
     h.started();
@@ -177,7 +177,7 @@ describe('one job', () => {
     expect([h.job(script).state, h.job(unwanted).state]).toEqual(['completed', 'cancelled']);
   });
 
-  it('passes on its priority, and keeps its name', () => {
+  it('passes its priority on to its steps, and keeps its name', () => {
     const { h, script } = running({ priority: 3, name: 'talk.mov' });
     const step = h.step(script, 'a', {}, {}, 'unserved');
     expect(h.job(step).priority).toBe(3);
@@ -190,7 +190,7 @@ describe('one job', () => {
     expect(h.ask('set_priority', { job_id: step, priority: 1 }).error).toMatchObject({ reason: 'step' });
   });
 
-  it('is found among other jobs once it has a step', () => {
+  it('is listed by `with_steps` once it has a step', () => {
     const { h, script } = running();
     const among = (...ids) => h.ask('inspect', { what: 'with_steps', job_ids: ids });
     expect(among(script).data).toEqual([]);
@@ -316,7 +316,7 @@ describe('resources', () => {
 });
 
 describe('a deadlock', () => {
-  it('fails one step of a cycle, and not one that only stands behind it', () => {
+  it('fails one step of a cycle, and not a step that only waits behind the cycle', () => {
     const { h, script } = running();
     h.executor('second', { max_concurrency: 1 });
     const [second, behind] = [h.submit('second'), h.submit('work')];
@@ -339,14 +339,14 @@ describe('a deadlock', () => {
     ['a job behind a claim', {}, (h) => h.submit('work', { exclusive: true }) && h.submit('work'), /whole host/],
     ['its dependent', {}, (h, script) => h.submit('work', { after: [script] }), /cannot end before/],
     ['itself', {}, (_, script) => script, /cannot end before/],
-  ])('is told to a program that waits for %s', (_, options, submit, reason) => {
+  ])('is reported to a program that waits for %s', (_, options, submit, reason) => {
     const { h, script } = running(options, { resources: { gpu: 1 } });
     const id = submit(h, script);
     expect(h.waitIn(script, id)()).toMatch(reason);
     expect(h.job(id).waiting?.endless).toBeUndefined();
   });
 
-  it('is not told while another job can free the slot, and then to one waiter only', () => {
+  it('is not reported while another job can free the slot, and then to one waiter only', () => {
     const { h, script } = running({}, {}, {}, 2);
     const other = h.submit('script');
     h.started();

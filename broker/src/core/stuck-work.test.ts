@@ -19,7 +19,7 @@ describe("an executor's timeout", () => {
   it.each([
     [600_000, 5_000, 'timed out after 5 s; that is the timeout_sec of executor model'],
     [2_000, 2_000, 'timed out after 2 s; submit it with a longer timeout'],
-  ])('gives a job of %i ms %i ms', (own, effective, message) => {
+  ])('limits a job with its own timeout of %i ms to %i ms', (own, effective, message) => {
     const { h, model, id, stuck } = running(LIMITED, own);
     h.pass(effective - 1);
     expect(h.has(model, 'cancel_execution')).toBe(false);
@@ -67,7 +67,7 @@ describe("an executor's timeout", () => {
     expect([timeout_ms, timeout_enforced]).toEqual(told);
   });
 
-  it.each(['report', 'death'])('is the error after a restart of the broker, which first learns of the %s', (first) => {
+  it.each(['report', 'death'])("is the job's error after a broker restart, with the %s noticed first", (first) => {
     const { h, id, stuck } = running({ ...LIMITED, max_silence_ms: 600_000 });
     h.crash(0);
     h.pass(45_000);

@@ -27,7 +27,7 @@ it("the third unannounced stop fails a task's job, and the next job runs", () =>
   expect(h.job(id)).toMatchObject({ state: 'discarded', attempt: 1, error: { type: 'interrupted_too_often' } });
 });
 
-it('a retry counts anew', () => {
+it('a retry resets the count of unannounced stops', () => {
   const { h, id, connect, runAndStop } = begin();
   for (let round = 0; round < 2; round++) {
     for (let n = 0; n < 3; n++) runAndStop();

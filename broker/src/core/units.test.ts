@@ -41,7 +41,7 @@ it('a unit that a reload removes blocks no other, and is not given twice when it
   expect([run(h, worker).units, run(h, worker).units]).toEqual([['2'], null]);
 });
 
-it('work that began under a count still counts, and is left the first unit', () => {
+it('a job that began before its resource had named units still counts, and occupies the first unit', () => {
   const h = new SharedHost({}, { resources: { gpu: 2 } });
   const worker = h.executor('t');
   const counted = run(h, worker);

@@ -122,7 +122,7 @@ it.each(['has ended', 'has died'])('frees the GPU of work that %s while the brok
   expect([h.started(), h.job(job).state]).toEqual([[next], 'completed']);
 });
 
-it('keeps a final error that has crossed the timeout', () => {
+it('keeps a final error that arrives just after the timeout', () => {
   const { h, job } = running({ timeout_ms: 1_000, retries: 2 });
   h.pass(1_500);
   h.finish(job, 'failed', { error: { type: 'slow', final: true }, working: true });

@@ -83,7 +83,7 @@ const DAMAGES: readonly (readonly [string, () => void, string, boolean])[] = [
   ['replaced by that of another journal', () => writeFileSync(wal(), foreignLog()), MISSING, true],
 ];
 
-test.each(DAMAGES)('a log that was %s after a kill is missed', (_what, damage, reason, keeps) => {
+test.each(DAMAGES)('a write-ahead log that was %s after a kill is reported as lost', (_what, damage, reason, keeps) => {
   const opened = start(used);
   accept(opened, 1);
   opened.journal.database.pragma('wal_checkpoint(PASSIVE)');

@@ -34,7 +34,7 @@ async function answerAt(path: string): Promise<string> {
   return String((await once(connect(path), 'data'))[0]);
 }
 
-test('the broker is where discovery looks, through two logouts', async () => {
+test('the broker stays reachable at the path that discovery finds, through two logouts', async () => {
   const { sockets, inLogin, afterLogout, logIn, logOut } = desktop();
   logIn();
   await sockets.listen();
@@ -52,7 +52,7 @@ test('the broker is where discovery looks, through two logouts', async () => {
   expect([inLogin, afterLogout].filter(existsSync)).toEqual([]);
 });
 
-test('it starts although the owner logs out while it binds', async () => {
+test('the broker starts although the owner logs out while it binds', async () => {
   const { sockets, afterLogout, logIn, logOut } = desktop();
   logIn();
   const listening = sockets.listen();
@@ -61,7 +61,7 @@ test('it starts although the owner logs out while it binds', async () => {
   expect(await answerAt(afterLogout)).toBe('ours');
 });
 
-test('it starts without a login, and leaves the socket of another broker alone', async () => {
+test('the broker starts without a login, and leaves the socket of another broker alone', async () => {
   const { sockets, afterLogout, log, logOut } = desktop();
   const other = createServer((socket) => socket.on('error', vi.fn()).end('theirs')).listen(afterLogout);
   onTestFinished(() => void other.close());
@@ -72,7 +72,7 @@ test('it starts without a login, and leaves the socket of another broker alone',
   expect(log.warn.mock.calls).toMatchObject([[{ event: 'socket.not_bound', path: afterLogout }]]);
 });
 
-test('it leaves the path of a Tay server free while that one restarts', async () => {
+test('the broker leaves the path of a Tay server free while that server restarts', async () => {
   const { sockets, afterLogout, logOut } = desktop();
   const other = createServer((socket) => socket.destroy()).listen(afterLogout);
   logOut();
@@ -96,7 +96,7 @@ test('a broker that starts after the logout takes the borrowed path, and keeps i
   expect(await answerAt(afterLogout)).toBe('theirs');
 });
 
-test('it leaves the path of another broker free while that one is stopped', async () => {
+test('the broker leaves the path of another broker free while that one is stopped', async () => {
   const { sockets, afterLogout, logOut } = desktop();
   writeFileSync(`${afterLogout}.lock`, '');
   logOut();

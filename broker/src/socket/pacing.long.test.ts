@@ -52,7 +52,7 @@ test.each([
   }
 });
 
-test('a cancel waits behind one large order, and the jobs that are held back keep their places in the queue', async () => {
+test('a cancel waits behind one large order, and the jobs that are held back keep their queue positions', async () => {
   const { client, enqueue, serve, stateOf } = await start('queue_concurrency=3');
   const frozen = await serve();
   await serve('other');
@@ -120,7 +120,7 @@ test('a watcher that is behind can still cancel, and loses no outcome to `remove
   await expectResults(stalled, ids.slice(1));
 });
 
-test('`remove` keeps the outcomes that a watcher has no room for, until it has read them', async () => {
+test("`remove` keeps the outcomes that do not fit into a watcher's buffer, until it has read them", async () => {
   const { client, connect, enqueue, finish } = await start('frame_timeout_ms=600000');
   const ids = await enqueue();
   const stalled = await connect();
@@ -135,7 +135,7 @@ test('`remove` keeps the outcomes that a watcher has no room for, until it has r
   expect((await removeAll()).filter(({ type }) => type !== 'removed')).toEqual([]);
 });
 
-test('`remove` keeps a script while a watcher has no room for the outcomes of its steps', async () => {
+test("`remove` keeps a script while the outcomes of its steps do not fit into a watcher's buffer", async () => {
   const { client, connect, serve, enqueue, finish } = await start('frame_timeout_ms=600000');
   const [job_id] = await enqueue({}, 1, 'script');
   const script = await serve('script');

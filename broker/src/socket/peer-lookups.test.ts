@@ -48,7 +48,7 @@ function heldLookups() {
 }
 
 test.runIf(requires('linux', 'program:perl'))(
-  'the kernel names the owner; the socket keeps its early bytes and does not block',
+  'a lookup identifies the owner, loses no early bytes, and leaves the socket non-blocking',
   async () => {
     const { known, sockets, dial } = await serve();
     const client = dial();
@@ -105,7 +105,7 @@ test('a flood runs few lookups, waits in a bounded queue, and is closed beyond i
   expect(known).toEqual(['foreign']);
 });
 
-test('a connection that gets no turn in time is closed, not taken for anybody', async () => {
+test('a connection whose lookup does not start in time is closed, and not attributed to any user', async () => {
   const { known, dial } = await serve({ maxPeerLookups: 1, helloTimeoutMs: 20 }, heldLookups().lookUp);
   dial();
   await once(dial().resume(), 'close');

@@ -30,7 +30,7 @@ async function privateServer() {
 
 const visit = (path) => new Promise((done) => connect(path).resume().on('close', done));
 
-test('a socket that is shared with chmod gets a twin, by which the owner is known', async () => {
+test("sharing a socket with chmod creates the owner's socket, on which the owner needs no lookup", async () => {
   const { server, path, doubts } = await privateServer();
   await server.followMode();
   await visit(path);
@@ -44,7 +44,7 @@ test('a socket that is shared with chmod gets a twin, by which the owner is know
   expect(existsSync(`${path}.me`)).toBe(false);
 });
 
-test('connections that were made while it was shared stay in doubt after it is private again', async () => {
+test('connections that were made while the socket was shared need a lookup even after it is private', async () => {
   const { server, path, doubts } = await privateServer();
   const boundAt = statSync(path).ctimeMs;
   await expect.poll(() => Date.now()).toBeGreaterThan(boundAt + CTIME_STEP_MS);
@@ -67,7 +67,7 @@ test('a chmod that shares nothing demotes neither root nor a peer whose lookup f
   expect([process.geteuid(), 0, undefined, STRANGER].map(tests[0])).toEqual([false, false, false, true]);
 });
 
-test('a private file in the place of a shared socket does not vouch for those who still reach it', async () => {
+test("a private file at the path of a shared socket does not make that socket's peers trusted", async () => {
   const { server, path, tests } = await privateServer();
   chmodSync(path, 0o660);
   await server.followMode();
@@ -85,7 +85,7 @@ async function sharedServer() {
   return { server, path, twin: `${path}.me` };
 }
 
-test('the twin of a shared socket is private, also when it is bound again after its removal', async () => {
+test("the owner's socket is private, also when it is bound again after its removal", async () => {
   const { server, path, twin } = await sharedServer();
   const modes = () => [path, twin].map((each) => statSync(each).mode & 0o777);
   await server.listen();
@@ -96,7 +96,7 @@ test('the twin of a shared socket is private, also when it is bound again after 
   expect(modes()).toEqual([0o660, 0o600]);
 });
 
-test('a file in the place of the twin stays, and the shared socket does not open without its twin', async () => {
+test("a file at the path of the owner's socket stays, and the shared socket then does not open", async () => {
   const { server, path, twin } = await sharedServer();
   writeFileSync(twin, 'mine');
   await expect(server.listen()).rejects.toThrow('is not a socket');

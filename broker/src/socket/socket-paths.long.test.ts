@@ -98,7 +98,7 @@ test('a foreign server at the path is left alone', async () => {
   await new Promise((resolve) => server.close(resolve));
 });
 
-test('no moment with a wider mode than configured, even with umask 0', async () => {
+test('the socket never has a wider mode than configured, even with umask 0', async () => {
   const watcher = spawn(process.execPath, [
     '-e',
     `const fs=require('fs');let seen=new Set();const end=Date.now()+20000;process.stdin.on('data',()=>{console.log([...seen].join());process.exit()});
@@ -118,7 +118,7 @@ test('no moment with a wider mode than configured, even with umask 0', async () 
   expect(statSync(home.stateDir).mode & 0o777).toBe(0o700);
 });
 
-test('mode 0660 when it is asked for, with a private twin; the owner is known on both', async () => {
+test("mode 0660 is set on request, the owner's socket stays private, and the owner is known on both", async () => {
   await home.start(['--socket-mode', '0660']);
   expect([home.socket, `${home.socket}.me`].map((path) => statSync(path).mode & 0o777)).toEqual([0o660, 0o600]);
   const [shared, twin] = [await RawPeer.client(home.socket), await RawPeer.client(`${home.socket}.me`)];
@@ -201,7 +201,7 @@ test('without its state directory the broker takes no more work, says so, stays 
   expect((await broker.stop()).code).toBe(0);
 });
 
-test('a connection too many is told so before it is closed', async () => {
+test('a connection beyond the limit gets an error before it is closed', async () => {
   await home.start(['--max-connections', '1']);
   const first = await RawPeer.client(home.socket);
   const second = await RawPeer.connect(home.socket);

@@ -37,7 +37,7 @@ async function passTime(): Promise<void> {
 
 const heartbeat = (id: string): Buffer => frame(JSON.stringify({ version: 1, type: 'heartbeat', request_id: id }));
 
-test('a frame that is never finished ends its connection, a slow one that moves does not restart its time, a whole one does', () => {
+test('an unfinished frame ends its connection at the timeout, which only a complete frame resets', () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'setInterval', 'clearInterval', 'performance'] });
   const settings = { ...DEFAULT_SETTINGS, frameTimeoutMs: 1000 };
   const log = createLog('broker', 'silent');
@@ -83,7 +83,7 @@ test('a frame that is never finished ends its connection, a slow one that moves 
   vi.useRealTimers();
 });
 
-test('a frame in small pieces is served as long as it comes to its end', async () => {
+test('a frame that arrives in small pieces is served if it is completed', async () => {
   const bytes = heartbeat('slow');
   for (let at = 0; at < bytes.length; at += 16) {
     await new Promise<void>((resolve) => good.socket.write(bytes.subarray(at, at + 16), () => resolve()));
@@ -117,7 +117,7 @@ test.each([
   },
 );
 
-test('silence between two frames is nobody’s fault, and neither is a frame that the broker itself does not read on', async () => {
+test('the frame timeout runs neither between two frames nor while the broker itself has stopped reading', async () => {
   const slow = await RawPeer.client(home.socket, { runtime_id: 'slow' });
   const { job_id } = await good.request('enqueue', { task: 'none', args: { text: 'x'.repeat(250_000) } });
   slow.socket.pause();

@@ -40,7 +40,7 @@ const enqueue = (bytes: number): ReturnType<RawPeer['request']> =>
 const answers = async (peer: RawPeer): Promise<boolean> =>
   (await peer.request('heartbeat', {}, undefined, HUNG_MS)).type === 'heartbeat_ok';
 
-test('unfinished frames of many: the ones begun first are ended and told so, neither the last ones nor who holds little, large requests are served meanwhile', async () => {
+test("too many unfinished frames end the oldest large ones' connections, and requests are still served", async () => {
   const before = broker.residentBytes;
   const little = await RawPeer.client(home.socket, { runtime_id: 'little' });
   const late = frame(JSON.stringify({ version: 1, type: 'heartbeat', request_id: 'late' }));
@@ -66,7 +66,7 @@ test('unfinished frames of many: the ones begun first are ended and told so, nei
   for (const peer of [...mad, little]) await peer.close();
 });
 
-test('answers that many do not read: some are cut off, the others read all of theirs', async () => {
+test('if many peers leave replies unread, some are disconnected, and the others can read all of theirs', async () => {
   const before = broker.residentBytes;
   const { job_id } = await enqueue(4 * MIB);
   const deaf = await peers(20);

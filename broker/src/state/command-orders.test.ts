@@ -36,7 +36,7 @@ test.each([
   ['has completed with a failure', { state: 'completed', failure: 'exit code 1' }, ALL],
   ['waits in the journal', { state: 'available', completedAt: null }, ALL],
   ['was cancelled', { state: 'cancelled', failure: null }, ALL],
-])('what a sweep leaves of a job that %s', async (_, stored, expected) => {
+])('a sweep keeps only the files that are still needed for a job that %s', async (_, stored, expected) => {
   const { orders, left } = await folderWith(JOB, stored);
   orders.sweep();
   expect(left()).toEqual(expected);

@@ -17,7 +17,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 
-test('has one holder, who is named with the time since when', () => {
+test('has one holder, and names that holder and the time at which it took the lock', () => {
   const lock = LifeLock.take(path, open);
   expect(() => LifeLock.take(path, open)).toThrow(
     expect.objectContaining({

@@ -54,7 +54,7 @@ test('only the holder of a running execution writes, and never for a session or 
   }
 });
 
-test('over the limit for all, finished jobs lose their output before running ones, and retention ends it', async () => {
+test('above the total limit, finished jobs lose output before running ones, and retention removes it', async () => {
   const text = 'x'.repeat(200_000);
   const [running, finished, third] = [await start(), await start(), await start()];
   await running.say(text);

@@ -13,7 +13,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-test('what stands in its way is named, and forgotten when it is gone', () => {
+test('the reserve reports a directory that blocks its file, and is taken once that is removed', () => {
   const reserve = new SpaceReserve(join(directory, 'r'), 4096, 0);
   mkdirSync(join(directory, 'r.new'));
   expect(() => reserve.take()).toThrow('EISDIR');
@@ -22,7 +22,7 @@ test('what stands in its way is named, and forgotten when it is gone', () => {
   expect(reserve.take()).toBe(true);
 });
 
-test('a broker says so instead of blaming the disk', async () => {
+test("a broker names what blocks the reserve's file instead of reporting a full disk", async () => {
   const home = new BrokerHome();
   try {
     mkdirSync(join(home.stateDir, 'space-reserve.new'), { recursive: true });

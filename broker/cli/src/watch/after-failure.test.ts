@@ -18,7 +18,7 @@ it.each([
     'hold',
   ],
   ['a person who cancels it', { ...full, isCancelled: true }, 0, 'failed'],
-] as const)('%s', (_name, how, attempt, next) => {
+] as const)('chooses the next action after %s', (_name, how, attempt, next) => {
   expect(afterFailure(how, attempt, false)).toBe(next);
 });
 
@@ -34,7 +34,7 @@ it.each([
   ['refused', true, true, ['failed', 'failed', 'failed']],
   ['executor_lost', true, false, ['failed', 'failed', 'failed']],
   ['gateway_away', false, false, ['failed', 'failed', 'failed']],
-])('a task that fails with %s (sent: %s, must end: %s)', (type, isSent, mustEnd, steps) => {
+])('chooses the next action after a task fails with %s (sent: %s, must end: %s)', (type, isSent, mustEnd, steps) => {
   const how = { type, isSent, retryable: type === 'executor_lost', isCancelled: false };
   expect([0, 1, 2].map((attempt) => afterTaskFailure(how, attempt, mustEnd))).toEqual(steps);
 });

@@ -110,7 +110,7 @@ it.runIf(process.platform === 'linux')('does not scan less often because it has 
   expect(await poll(2_000)).toBe('000.txt');
 });
 
-it("does not trust a folder's times within a tick of its last change", async () => {
+it('scans a folder again if its last change is too recent for its timestamps to show another', async () => {
   const { poll } = watch(0);
   vi.setSystemTime(vi.getRealSystemTime());
   writeFileSync(inFolder('.DS_Store'), 'x');

@@ -17,7 +17,7 @@ function writeResult(folder: string) {
 }
 
 describe.runIf(requires('faulty-disk'))("a folder's backup", { timeout: 60_000 }, () => {
-  test('is whole or fails, whichever look at the results fails', async () => {
+  test('is complete or fails, whichever stat call on the results fails', async () => {
     const disk = await FaultyDisk.mount(scope);
     const injections = await disk.failEach({ call: 'getattr', path: /^done(?:$|\/a)/ }, async () => {
       writeResult(disk.backing);
@@ -30,7 +30,7 @@ describe.runIf(requires('faulty-disk'))("a folder's backup", { timeout: 60_000 }
     expect(injections).toBeGreaterThan(1);
   });
 
-  test('is due for an exchanged recording although the disk fails after the listing', async () => {
+  test('is required for a replaced recording although the disk fails after the listing', async () => {
     const disk = await FaultyDisk.mount(scope);
     writeFileSync(`${disk.backing}/a.mp4`, 'new');
     const gone = [];

@@ -155,11 +155,11 @@ it.each([
     { last: { mark: undefined, begunAt: undefined }, jobs: RESTORED, next: COPY },
     BACKUP,
   ],
-])('%s', async (_, situation, expected) => {
+])("picks a file's next job: %s", async (_, situation, expected) => {
   expect(await takeOver(situation)).toMatchObject(expected);
 });
 
-it('takes the marks from the result of an executor that has noted none', async () => {
+it("takes the fingerprints from a job's result if its executor has recorded none", async () => {
   const path = join(dir, 'result');
   writeFileSync(path, 'x');
   const { results } = await takeOver({ last: FAILED, outputs: [{ path, bytes: 1 }] });

@@ -64,7 +64,7 @@ describe.each([{ once: false }, { once: true }])('a disk error with %o', (flags)
     expect(await start(flags).jobs(UNREADABLE)).toBe(3);
   });
 
-  it('gets them after failures of another kind too', async () => {
+  it('gets its three attempts after failures of another kind too', async () => {
     await start(flags).jobs(failure('disk_full'), 2);
     expect(await start(flags).jobs(UNREADABLE)).toBe(3);
   });
@@ -132,7 +132,7 @@ describe('a share that is mounted after the start', () => {
     expect(await jobs(DONE)).toBe(0);
   });
 
-  it('keeps a record that counts the inode, also beyond the next mount', async () => {
+  it('keeps an earlier record that includes the inode valid, also after the next mount', async () => {
     expect(await start().jobs(DONE)).toBe(1);
     setShare(true);
     expect(await start().jobs(DONE)).toBe(0);
@@ -140,7 +140,7 @@ describe('a share that is mounted after the start', () => {
     expect(await start().jobs(DONE)).toBe(0);
   });
 
-  it('keeps such a record of a failure', async () => {
+  it('keeps an earlier record of a failure valid too', async () => {
     expect(await start().jobs(failure('ffmpeg_failed', false))).toBe(1);
     setShare(true);
     expect(await start().jobs(DONE)).toBe(0);

@@ -51,26 +51,26 @@ async function watch(
   return seen;
 }
 
-describe("a person's save gets a job", () => {
-  it('during a job, and later, time after time', async () => {
+describe('a file that a person saves gets a new job', () => {
+  it('each time that it is saved during a job or later', async () => {
     expect(await watch(saveTimes(1))).toEqual({ jobs: 'aa', warned: '' });
     save('a');
     expect(await watch(saveTimes(1))).toEqual({ jobs: 'aa', warned: '' });
   });
 
-  it('during nine jobs in a row, time after time, if the task gets {out}', async () => {
+  it('after saves during nine jobs in a row, repeatedly, if the task gets {out}', async () => {
     for (const name of 'aab') {
       save(name);
       expect(await watch(saveTimes(9), DONE, { overwrites: true })).toEqual({ jobs: name.repeat(10), warned: '' });
     }
   });
 
-  it('during the jobs of two files in a row', async () => {
+  it('after saves during the jobs of two files in a row', async () => {
     save('b');
     expect(await watch(saveTimes(2))).toEqual({ jobs: 'abab', warned: '' });
   });
 
-  it.each([DONE, FAILED])('always, if a $state job cannot have edited the file', async (outcome) => {
+  it.each([DONE, FAILED])('after every save, if a $state job cannot have edited the file', async (outcome) => {
     expect(await watch(saveTimes(3), outcome, { mayEdit: false })).toEqual({ jobs: 'aaaa', warned: '' });
   });
 
@@ -94,7 +94,7 @@ describe("a person's save gets a job", () => {
 });
 
 describe('a task that edits its files', () => {
-  it('runs twice on the first, and once on every other file and every later save', async () => {
+  it('runs twice on the first file, and once on every other file and every later save', async () => {
     save('b');
     save('c');
     expect(await watch(save)).toEqual({ jobs: 'abca', warned: 'abc' });
@@ -104,13 +104,13 @@ describe('a task that edits its files', () => {
     expect(await watch(save)).toEqual({ jobs: 'ad', warned: 'ad' });
   });
 
-  it('runs ten times on the first if it gets {out}, and once on a later file', async () => {
+  it('runs ten times on the first file if it gets {out}, and once on a later file', async () => {
     expect(await watch(save, DONE, { overwrites: true })).toEqual({ jobs: 'a'.repeat(10), warned: 'a' });
     save('b');
     expect(await watch(save, DONE, { overwrites: true })).toEqual({ jobs: 'b', warned: 'b' });
   });
 
-  it('also ends if it fails, and runs once more with --retry', async () => {
+  it('stops being repeated if it fails too, and runs once more with --retry', async () => {
     expect(await watch(save, FAILED)).toEqual({ jobs: 'aa', warned: 'a' });
     expect(await watch(save, DONE, { retry: true })).toEqual({ jobs: 'a', warned: 'a' });
   });

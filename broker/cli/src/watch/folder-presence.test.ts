@@ -57,7 +57,7 @@ describe.runIf(requires('mount'))('a recorded mount point', () => {
     await expect(start()).resolves.toEqual(places);
   });
 
-  it('gets no folder from a running watch because of a file that has always been below the mount', async () => {
+  it('gets no output folder from a running watch, although the unmounted folder contains an old file', async () => {
     unmount();
     writeFileSync(nas('NOT_MOUNTED'), '');
     mount();

@@ -12,7 +12,7 @@ function put(...names) {
   }
 }
 
-it('takes or names everything but sidecar files and housekeeping', () => {
+it('takes each file or reports it as skipped, except sidecar files and system files', () => {
   const taken = ['MOV001.MOD', 'a.TOD', 'b.rm', 'day/c.mp4'];
   const named = ['.hidden.mp4', 'd.braw', 'e.mp4.crdownload', 'empty.mp4', 'no-extension', 'photo.jpg'];
   put(...taken, ...named, 'MOV001.MOI', 'a.jpg', 'b.en.srt', 'poster.png', 'Thumbs.db', '.DS_Store', '._a.TOD');
@@ -44,7 +44,7 @@ it.runIf(requires('linux'))('finds a writer under any of its names, and no reade
   expect([...written].sort()).toEqual([join(dir, 'in/linked.mov'), join(dir, 'in/own.mov')]);
 });
 
-it.runIf(requires('program:lsof'))('lsof finds a writer whatever it does to the name', async () => {
+it.runIf(requires('program:lsof'))("lsof finds a writer even if it escapes the file's name", async () => {
   put('März.mov', 'read.mov');
   vi.stubEnv('LC_ALL', 'C');
   const open = [openSync(join(dir, 'März.mov'), 'a'), openSync(join(dir, 'read.mov'), 'r')];

@@ -30,17 +30,17 @@ it.each([
   ['a-pdf.doc a.pdf', 'a.txt a-pdf.txt', 'a-pdf-doc a-pdf-2'],
   ['a.pdf a.docx a-pdf.doc', 'a.txt', 'a-pdf-2 a-docx a-pdf'],
   ['a a.pdf', 'a.txt a-2.txt', 'a-3 a-pdf'],
-])('the marked files %j beside the results %j get %j', (files, results, outs) => {
+])('--mark-done gives the files %j beside the results %j the names %j', (files, results, outs) => {
   expect(mark(files.split(' '), results.split(' ')).join(' ')).toBe(outs);
 });
 
-it('a marked file keeps its {out}, and does not take that of another path', () => {
+it('a file of --mark-done keeps its {out}, and does not take that of another path', () => {
   open().claim('/in/a.pdf', 'a.pdf');
   open().claim('/old/b.pdf', 'b.pdf');
   expect(mark(['a.pdf', 'a.docx', 'b.pdf'], ['a.txt', 'a-pdf.txt', 'b.txt'])).toEqual(['a', 'a-docx', 'b-pdf']);
 });
 
-it('no further file gets a name that may hold the result of a marked file', () => {
+it('no further file gets a name that may hold the result of a file of --mark-done', () => {
   mark(['a.pdf'], ['a.txt', 'a-pdf.txt']);
   const further = ['a.odt', 'a-pdf.odt'].map((name) => open().claim(`/in/${name}`, name));
   expect([...further, open().claim('/other/a.pdf', 'a.pdf')]).toEqual(['a-odt', 'a-pdf-odt', 'a-pdf-3']);

@@ -21,16 +21,16 @@ function deliver(earlier, segments, { head = '#EXTM3U', wasOfAnother = false } =
   return fingerprintsAfter(earlier, marksOf(...names), { outputs }, wasOfAnother);
 }
 
-it('keeps no earlier mark without a playlist', () => {
+it('keeps no earlier fingerprint without a playlist', () => {
   expect(deliver(deliver(NONE, 3), 1, { head: 'text' })).toEqual({ results: marksOf('list', '0') });
 });
 
-it('keeps one mark for each file, however many versions a playlist has had', () => {
+it('keeps one fingerprint for each file, however many versions a playlist has had', () => {
   const marks = [3, 1, 3, 2, 1].reduce((earlier, segments) => deliver(earlier, segments), NONE);
   expect(marks).toEqual({ results: marksOf('list', '0', '1', '2') });
 });
 
-it('drops the marks of backups, and of segments that were removed or edited', () => {
+it('drops the fingerprints of backups, and of segments that were removed or edited', () => {
   const first = deliver(NONE, 4);
   linkSync(join(dir, '0'), join(dir, '0.~1~'));
   rmSync(join(dir, '1'));
@@ -38,7 +38,7 @@ it('drops the marks of backups, and of segments that were removed or edited', ()
   expect(deliver(first, 1)).toEqual({ results: marksOf('list', '0', '3') });
 });
 
-it("owes a backup to another file's segments until they are replaced", () => {
+it("remembers that another file's segments need a backup until they are replaced", () => {
   const second = deliver(deliver(NONE, 3), 1, { wasOfAnother: true });
   expect(second.inherited).toEqual(marksOf('1', '2'));
   expect(deliver(second, 2).inherited).toEqual(marksOf('2'));

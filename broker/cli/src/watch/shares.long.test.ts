@@ -94,7 +94,7 @@ describe.runIf(requires('system-ffmpeg'))('a watch', () => {
       expect(await pulled.ended).toMatchObject({ code: 4, err: expect.stringContaining('slot is no longer mounted') });
     });
 
-    it('rescues a file with --allow-damaged, and repeats none for that flag or for a late mount', async () => {
+    it('rescues a file with --allow-damaged, and neither that flag nor a late mount repeats a file', async () => {
       user.write('disc-files/good.wav', sound);
       const first = await mount('disc');
       expect(await watch('disc', 'disc-out', '--once').ended).toMatchObject({ code: 0 });

@@ -75,7 +75,7 @@ test('a new version is kept although only its folder was renamed into place', as
   expect(read('.report.~2~/page.~2~')).toBe('two');
 });
 
-test('the backups of 0.9.0 stay, and those with a dot spare a copy', async () => {
+test('the backups of 0.9.0 stay, and a hidden one saves copying an unchanged file again', async () => {
   for (const name of ['report/old.csv', 'report.txt']) write(name, 'old');
   await tick();
   shell('cd out; cp -pR report .report.~4~; cp -p report.txt report.txt.~2~');
@@ -101,7 +101,7 @@ test('the longest names get backups, which do not replace each other', async () 
   expect(await backUp()).not.toContain('.report.~2~');
 });
 
-test('two backups at once leave only whole backups, whose files have their number', async () => {
+test("two concurrent backups are both complete, and their files carry the backup's number", async () => {
   write('report/page', 'old');
   const backups = (await Promise.all([1, 2].map(() => backUpResults(at('report'))))).flat();
   write('report/page', 'new');

@@ -82,7 +82,7 @@ afterAll(async () => {
   rmSync(home, { recursive: true, force: true });
 });
 
-it('encodes what comes, waits for what grows, names what fails, and changes no original', async () => {
+it('encodes new files, waits for growing ones, reports failures, and changes no original', async () => {
   mkdirSync(path('in'));
   mkdirSync(path('in-out'));
   writeFileSync(path('in', "it's 100% [a].mov"), film);
@@ -162,7 +162,7 @@ it('waits for a folder that was taken away, as a disk is', async () => {
   expect(names('disk-out')).toEqual(['late.mov']);
 }, 60_000);
 
-it('refuses what would go round in circles or make nothing', async () => {
+it('refuses results in the watched folder, a command without {out}, and an unknown preset', async () => {
   const refusal = async (...args: string[]): Promise<string> => {
     mkdirSync(path('wrong'), { recursive: true });
     const { child, ended } = new Watch('wrong', ...args);

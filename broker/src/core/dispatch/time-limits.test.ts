@@ -10,7 +10,7 @@ it.each([
   [[WAITING], ' while it was still waiting for a free host'],
   [[{ stage: 'waiting' }], ' while it was still waiting'],
   [[{ stage: 'waiting', detail: 'no route' }], ' while it was still waiting (no route)'],
-])('words the timeout of a job that has reported %j', (reports, clause) => {
+])('the timeout message mentions a wait only if the job was waiting (reports: %j)', (reports, clause) => {
   const h = new SharedHost();
   h.executor('work');
   const id = h.submit('work', { timeout_ms: 2_000 });

@@ -17,7 +17,7 @@ test.each([
   ['an exit code that is no number', { exitCode: '1', files: [{ exitCode: 1 }] }, null],
   ['a long result', { stdout: 'ü😀'.repeat(300_000), exitCode: 1, stderr: LOG }, "Invalid size '0:banana'"],
   ['a long result with exit codes as data', { files: Array(30_000).fill({ exitCode: 1 }), exitCode: 0 }, null],
-])('%s', (_what, result, reason) => {
+])('finds out from a result whether its program has failed: %s', (_what, result, reason) => {
   expect(programFailure(JSON.stringify(result))).toBe(reason);
   // An executor without an SDK chooses its own whitespace, and the broker keeps the text.
   expect(programFailure(JSON.stringify(result, null, '\t'))).toBe(reason);

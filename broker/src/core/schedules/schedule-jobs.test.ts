@@ -15,7 +15,7 @@ function scheduled(more = {}) {
   return h;
 }
 
-test('a run at the very time of a firing does not take its place', () => {
+test('a manual run at the very time of a firing does not replace the firing', () => {
   const h = scheduled({ overlap: 'allow', delay: undefined });
   h.executor('t');
   const ids = [run(h).job_id];
@@ -30,7 +30,7 @@ test('a run at the very time of a firing does not take its place', () => {
 test.each([
   ['skip', 0],
   ['queue', 1],
-])('with overlap %s, a firing minds the job of a run, also after a crash', (overlap, laterJobs) => {
+])('with overlap %s, a firing respects the job of a manual run, also after a crash', (overlap, laterJobs) => {
   const h = scheduled({ overlap });
   const { next_at } = viewOf(h);
   const { job_id } = run(h);
@@ -61,7 +61,7 @@ test('a resent request gets its job again, even if the schedule has gone', () =>
   expect(run(h, once).error.code).toBe('job_expired');
 });
 
-test('a full queue refuses a run, which then leaves no trace', () => {
+test('a full queue refuses a manual run, which then leaves no trace', () => {
   const h = new SharedHost({ maxLiveJobs: 1 });
   h.ask('schedule', DECLARATION);
   h.submit('t');

@@ -44,6 +44,6 @@ function readsPerStep(steps: number): number {
   return reads / steps;
 }
 
-it('a step among four times as many costs about the same', () => {
+it('the reads per step grow by less than half when a job has four times as many steps', () => {
   expect(readsPerStep(120)).toBeLessThan(1.5 * readsPerStep(30));
 });

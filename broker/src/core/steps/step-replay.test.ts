@@ -178,7 +178,7 @@ describe.each([false, true])('with restarts of the broker: %s', (restarts) => {
     expect([h.step('a'), h.step('b')]).toEqual(['replayed completed', 'replayed completed']);
   });
 
-  it('applies both rules inside a step, and warns of no step around it', () => {
+  it('replays and repeats nested steps by the same rules, and does not warn of the enclosing step', () => {
     const h = new Script(restarts);
     const inner = () => {
       const { id } = h.begin('outer');
@@ -268,7 +268,7 @@ describe.each([false, true])('with restarts of the broker: %s', (restarts) => {
   it.each([
     ['its own client', true, 'step_unfinished'],
     ['a client outside it', false, undefined],
-  ])('judges a script after %s has reported an undelivered output', (_, isWithin, type) => {
+  ])('fails a script for an undelivered output only if it reports that itself (from %s)', (_, isWithin, type) => {
     const h = new Script(restarts);
     const { id } = h.begin('a');
     h.end(id);
@@ -281,7 +281,7 @@ describe.each([false, true])('with restarts of the broker: %s', (restarts) => {
   it.each([
     [{ undelivered: true }, 'step_unfinished'],
     [{}, undefined],
-  ])('judges a script that has cancelled an unknown job with %j', (fields, type) => {
+  ])('fails a script that cancels an unknown job only for an undelivered output: %j', (fields, type) => {
     const h = new Script(restarts);
     h.request(h.client({ within_job: h.id }), 'cancel', { job_id: 'f'.repeat(32), ...fields });
     h.step('b');
@@ -302,7 +302,7 @@ describe.each([false, true])('with restarts of the broker: %s', (restarts) => {
     ['a crash !a', 'step_unfinished'],
     ['a crash !a a', undefined],
     ['!a crash b', undefined],
-  ])('judges a script whose steps are "%s", where the host could not store those with "!"', (course, type) => {
+  ])('fails a script only if a step that could not be stored ("!") stays missing: "%s"', (course, type) => {
     const h = new Script(restarts);
     for (const word of course.split(' ')) {
       const report = { job_id: 'f'.repeat(32), undelivered: true, step: word.slice(1) || undefined };
@@ -342,7 +342,7 @@ describe.each([false, true])('with restarts of the broker: %s', (restarts) => {
     ['stopped', 'after', false, undefined],
     ['stopped', 'before', true, undefined],
     ['failed', 'before', true, undefined],
-  ])('ends a script whose step has %s %s its exit, with leftovers killed: %s', (end, when, killed, error) => {
+  ])("decides a script's outcome if its step has %s %s its exit (leftovers killed: %s)", (end, when, killed, error) => {
     const h = new Script(restarts);
     const { id } = h.begin('copy');
     const early = h.wall;
@@ -361,7 +361,7 @@ it.each([
   ['an independent job', 'after', true, 'step_unfinished'],
   ['an independent job', 'after', false, undefined],
   ['an independent job', 'before', true, undefined],
-])('ends a script whose client for %s is ended %s its exit, with leftovers killed: %s', (what, when, killed, error) => {
+])("decides a script's outcome if its client for %s ends %s its exit (killed: %s)", (what, when, killed, error) => {
   const h = new Script();
   const id = what === 'an independent job' ? h.submit('work', LONG) : h.begin('dump').id;
   if (what !== 'an independent job') h.end(id);
@@ -377,7 +377,7 @@ it.each([
 it.each([
   [1, undefined],
   [0, 'step_unfinished'],
-])('ends a script whose leftovers are signalled %i ms after a cancel of its own job', (later, error) => {
+])("decides a script's outcome if leftovers are signalled %i ms after it cancels a job", (later, error) => {
   const h = new Script();
   const id = h.submit('work', LONG);
   const since = h.wall;
@@ -394,7 +394,7 @@ it.each([
   ['stopped', 0, 'step_unfinished'],
   ['succeeded', 1, 'step_unfinished'],
   ['failed', 1, 'step_unfinished'],
-])('ends a script whose step has %s %i ms before its leftovers are signalled', (end, later, error) => {
+])("decides a script's outcome if its step has %s %i ms before leftovers are signalled", (end, later, error) => {
   const h = new Script();
   const { id } = h.begin('preview');
   const since = h.wall;

@@ -11,7 +11,7 @@ const one = (changes, config?: object) => JSON.parse(sent({ iterations: [iterati
 const long = `head${'x'.repeat(LIMIT)}tail`;
 const truncated = expect.stringMatching(/^headx+\n\[truncated by reelhost\]\nx+tail$/);
 
-test('logs are truncated, and text with metrics fails the job instead', () => {
+test('long logs are truncated, but output with metrics that is too long fails the job', () => {
   expect(one({ stderr: long })).toMatchObject({ event: 'completed', results: [{ stdout: '42', stderr: truncated }] });
   expect(one({ stdout: long, stdoutTruncated: true, files: [{ path: 'r', text: '7' }] })).toMatchObject({
     event: 'completed',

@@ -55,7 +55,7 @@ describe('a result arrives once', () => {
     expect([world.count('completed'), next.status]).toEqual([1, 'pending']);
   });
 
-  test('when running was lost, so that the server rejects it for 90 s', () => {
+  test('when the `running` message was lost, so that the server rejects the result for 90 s', () => {
     world.fail('running', 'drop');
     expectDelivered(world.submit(), ['failed'], 130);
   });
@@ -90,7 +90,7 @@ describe('a result arrives once', () => {
     expect(world.server.received.slice(-3)).toEqual(['completed', 'completed', 'ready']);
   });
 
-  test('when the report of the start was missed', () => {
+  test('when the bridge has missed the report that the job has started', () => {
     world.runSec = 0;
     expectDelivered(world.submit(), ['running']);
   });
@@ -221,7 +221,7 @@ describe('a job', () => {
     expect([world.count('canceled'), connections(), world.journal.size]).toEqual([1, 1, 1]);
   });
 
-  test('whose canceled the server rejects does not block the next one', () => {
+  test('whose `canceled` message the server rejects does not block the next job', () => {
     const job = running();
     job.status = 'canceled';
     world.until(() => world.effects.some(({ kind }) => kind === 'cancelTask'));
@@ -256,7 +256,7 @@ describe('a server with a smaller message limit than configured', () => {
     expectDelivered(world.submit(), ['running']);
   });
 
-  test('is told why, gets other jobs done without a reconnect loop, and gets the result once it fits', () => {
+  test('gets the reason for the failure, other jobs without a reconnect loop, and the result once it fits', () => {
     world.result = { iterations: [iteration({ stdout: '42'.padEnd(50_000) })] };
     const job = reach(world.submit(), 'failed');
     expect(job.error).toContain('request_body_max_bytes');
@@ -321,7 +321,7 @@ test.each([
   [100, 1, 'processed', 0, 105],
   [200, 1, 'failed', 0, 125],
   [100, 2, 'failed', 75, 5],
-])('a job of %d s and %d signals: %s, close frame, exit code %d', (runSec, signals, status, code, withinSec) => {
+])('a job of %d s after %d signals is %s, and the exit code is %d', (runSec, signals, status, code, withinSec) => {
   world.runSec = runSec;
   const job = running();
   const next = world.submit();

@@ -27,7 +27,7 @@ function pause(code = 'owner', holdsRunning = false, since: number | null = null
 const resume = () => world.input({ kind: 'pauseChanged', paused: false });
 const logged = (event) => world.effects.filter((effect) => effect.event === event);
 
-describe('a result whose running never arrived', () => {
+describe('a result whose `running` message never arrived', () => {
   test.each([
     [OLD, 'failed'],
     ['0.6.13', 'unknown'],
@@ -76,7 +76,7 @@ describe('a result whose running never arrived', () => {
   });
 });
 
-describe('where failed is final', () => {
+describe("at a server where a job's state `failed` is final", () => {
   test('a result that is too large is given up before the job is unknown, and no resend is promised', () => {
     start(CURRENT);
     world.result = LARGE;
@@ -88,7 +88,7 @@ describe('where failed is final', () => {
     expect([world.journal.size, logged('result.abandoned').length, logged('job.delivered').length]).toEqual([0, 1, 0]);
   });
 
-  test('a result that never crosses the line is given up, and the error names the line', () => {
+  test('a result that never reaches the server is given up, and the error blames the slow connection', () => {
     start(CURRENT);
     world.result = LARGE;
     const receive = world.server.receive.bind(world.server);
@@ -104,7 +104,7 @@ describe('where failed is final', () => {
     expect(reach(world.submit(), 'processed', 60).metrics).toEqual([42]);
   });
 
-  test('a server of unknown version gets no promise, but the result is kept in case it is an old one', () => {
+  test('a server of unknown version is promised no resend, but the result is kept in case it is old', () => {
     start(OLD);
     world.versionReply = { ok: false, problem: 'HTTP 404' };
     world.result = LARGE;
@@ -176,7 +176,7 @@ describe('a job that cannot start', () => {
     expect(reach(waiting(CURRENT, { maxWaitMs: 20_000 }), 'failed', 22).error).toContain('20 s (--max-wait-sec)');
   });
 
-  test('keeps that limit through a restart, and does not run for a job that the server has ended', () => {
+  test('keeps its start deadline through a restart, and does not run after it has failed', () => {
     const job = waiting(CURRENT);
     world.pass(5);
     world.restart();
@@ -313,7 +313,7 @@ describe('a paused host', () => {
     expect([CURRENT, OLD, CURRENT].map(pausesAfter)).toEqual([true, false, true]);
   });
 
-  test("ignores the version that an earlier connection's request brings", () => {
+  test('ignores a reply to the version request of an earlier connection', () => {
     start(OLD);
     world.versionReply = null;
     pause();

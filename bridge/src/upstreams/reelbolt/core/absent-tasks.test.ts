@@ -66,7 +66,7 @@ it('jobs of other tasks are accepted meanwhile', () => {
   expect(rig.held({ requires: { ops: ['task.stt'] } }).of('accept')).toHaveLength(1);
 });
 
-it("ReelBolt's gateway learns of the loss from a new hello after a second, and of nothing else", () => {
+it("ReelBolt's gateway gets only a reconnect, a second after a task has lost its executor", () => {
   const rig = new Rig();
   rig.gatewayKind = 'reelbolt';
   rig

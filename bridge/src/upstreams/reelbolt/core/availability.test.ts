@@ -65,13 +65,13 @@ describe('a host that cannot work [RB-DRN-05]', () => {
     expect(rig.of('ready').at(-1)?.payload.freeSlots).toBe(1);
   });
 
-  it('sends drain at once when it is too old, or is still unable on a new connection', () => {
+  it('sends drain at once if its version is too old, or if it still cannot work on a new connection', () => {
     expect(drains(new Rig().brokerUp().welcome([], { minAgentVersion: '9' }))).toEqual(['update_required']);
     const rig = new Rig().atReelBolt().input({ kind: 'brokerLost' }).closed().advance(5_000);
     expect(drains(rig.welcome())).toEqual(['broker_unavailable']);
   });
 
-  it('stays for busy slots, a short restart of the broker, and an exclusive job at our own gateway', () => {
+  it('sends no drain for busy slots, a short restart of the broker, or an exclusive job at our gateway', () => {
     const restart = new Rig().atReelBolt().input({ kind: 'brokerLost' }).advance(4_000).input(back);
     for (const rig of [restart, new Rig().atReelBolt().held(), new Rig().connected().input(taken(true))]) {
       expect(drains(rig.answered().advance(60_000))).toEqual([]);
@@ -79,7 +79,7 @@ describe('a host that cannot work [RB-DRN-05]', () => {
     }
   });
 
-  it('does not reconnect for every swing of a disk at its limit', () => {
+  it('does not reconnect each time that the free disk space crosses its limit', () => {
     const rig = new Rig().atReelBolt().answered();
     const swing = (low: number | null) => {
       rig.input(lowSpace(low));
@@ -93,14 +93,14 @@ describe('a host that cannot work [RB-DRN-05]', () => {
     expect(rig.of('bye')).toHaveLength(3);
   });
 
-  it('waits for its executors after the broker is back', () => {
+  it('waits for its executors before it reconnects after the broker is back', () => {
     const rig = new Rig().atReelBolt().input({ kind: 'brokerLost' }).advance(6_000);
     rig.input({ kind: 'runtimesChanged', runtimes: [] }).input(back).advance(2_000);
     expect(rig.of('bye')).toEqual([]);
     expect(rig.input({ kind: 'runtimesChanged', runtimes: [media()] }).of('bye')).toHaveLength(1);
   });
 
-  it.each(['device', 'pool'] as const)('is paused by its gateway until that resumes it (%s)', (kind) => {
+  it.each(['device', 'pool'] as const)('stays paused by its gateway until the gateway resumes it (%s)', (kind) => {
     const rig = new Rig({ kind }).atReelBolt().answered();
     rig.gateway({ type: 'drain', payload: { reason: 'paused_by_user' } }).advance(60_000);
     expect(rig.of('bye')).toEqual([]);
@@ -117,7 +117,7 @@ describe('a host that cannot work [RB-DRN-05]', () => {
 it.each([
   ['connected', 'ready'],
   ['atReelBolt', 'heartbeat'],
-] as const)('slots that were declared during an offer are declared again after it (%s)', (connect, type) => {
+] as const)('free slots that were announced during an offer are announced again after it (%s)', (connect, type) => {
   const probed = { kind: 'brokerProbed', jobId: JOB, epoch: 1, alive: true } as const;
   const before = () => new Rig({ slots: 2 })[connect]().advance(14_000).assign();
   expect(before().mark().input(probed).types).toEqual(['accept']);

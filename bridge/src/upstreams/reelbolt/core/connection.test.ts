@@ -3,7 +3,7 @@ import { backoffMs } from '../../../core/back-off.js';
 import { statusOf, verdictOf } from './index.js';
 import { JOB, media, Rig, SESSION } from './rig.test-kit.js';
 
-describe('greeting', () => {
+describe('handshake', () => {
   it('sends hello first, and nothing else before the welcome [RB-HS-01]', () => {
     const rig = new Rig().brokerUp();
     expect(rig.did('dial')).toMatchObject([{ generation: 1 }]);
@@ -63,7 +63,7 @@ describe('silence', () => {
     expect(rig.state.jobs.get(JOB)?.leaseUntil).toBeGreaterThan(rig.now + 10_000);
   });
 
-  it('an op just before the gateway falls silent does not use up the time for that move', () => {
+  it('an op just before the gateway falls silent does not delay the next dial', () => {
     const rig = new Rig().connected().held().advance(14_900).running('op-1').mark().advance(15_000);
     expect(rig.did('destroyLink')).toEqual([]);
     rig.advance(200);
@@ -322,7 +322,7 @@ describe('useless messages', () => {
     expect(rig.of('complete')).toHaveLength(1);
   });
 
-  it('a gateway with a dead time of one second is not dialled every second', () => {
+  it('a gateway whose deadAfterSec is 1 is not dialled every second', () => {
     const rig = new Rig().brokerUp();
     for (const end = rig.now + 60_000; rig.now < end; rig.advance(1_000)) {
       if (rig.state.link.phase === 'dialling') rig.welcome([], { heartbeatSec: 1, deadAfterSec: 1 });

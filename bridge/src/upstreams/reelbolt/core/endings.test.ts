@@ -45,7 +45,7 @@ describe('cancel', () => {
     expect(offered.of('accept')).toEqual([]);
   });
 
-  it('ends the job as held now: a later answer of its op is not sent', () => {
+  it('completes the job once, and sends no answer for its op if that settles later', () => {
     const rig = cancel(new Rig().connected().held().running('op-1'))
       .settled('op-1')
       .sessionGone()
@@ -80,7 +80,7 @@ describe('delivery of complete and fail', () => {
     expect(rig.records.at(-1)).toEqual({ id: JOB, validUntil: 0, text: null });
   });
 
-  it('is kept as long as the gateway cannot write it down, and its lease goes on', () => {
+  it('stays pending while the gateway lists the job as unsettled, and the lease goes on', () => {
     const rig = completed();
     const payload = { serverTime: '2026-07-01T00:00:00Z', leases: [], unsettled: [JOB] };
     for (let count = 0; count < 6; count += 1) rig.advance(15_000).gateway({ type: 'heartbeat', payload });
@@ -297,7 +297,7 @@ describe('drain', () => {
     expect(exit(rig)).toBe(75);
   });
 
-  it('without a connection it ends at once, unless a lease leaves time to deliver', () => {
+  it('exits at once without a connection, unless a lease leaves time to deliver an outcome', () => {
     expect(exit(stop(new Rig()))).toBe(0);
     const rig = stop(new Rig().connected().held().running('c', 'close').settled('c', '{}').sessionGone().closed(1006));
     expect(exit(rig)).toBeUndefined();
@@ -311,7 +311,7 @@ describe('drain', () => {
     expect(exit(stop(new Rig().connected().held().running('op-1').closed(1006)).sessionGone().advance(46_000))).toBe(0);
   });
 
-  it('without a connection it keeps the limit, although a lease still runs', () => {
+  it('stops its work at the drain limit without a connection, although a lease still runs', () => {
     const rig = stop(new Rig({ drainLimitMs: 5_000 }).connected().answered().held().running('op-1').closed(1006));
     rig.advance(4_900);
     expect(rig.did('closeSession')).toEqual([]);
@@ -331,7 +331,7 @@ describe('drain', () => {
     expect(rig.of('reject')).toMatchObject([{ payload: { reason: 'shutting_down' } }]);
   });
 
-  it('of the gateway: a pool worker finishes and exits 0', () => {
+  it('that the gateway requests makes a pool worker finish and exit 0', () => {
     const rig = new Rig({ kind: 'pool' })
       .connected()
       .gateway({ type: 'drain', payload: { reason: 'scale_in', deadlineSec: 60 } })
@@ -340,7 +340,7 @@ describe('drain', () => {
     expect(exit(rig)).toBe(0);
   });
 
-  it('of the gateway, with a deadline: a desktop takes the job it still holds to a new connection', () => {
+  it('that the gateway requests with a deadline makes a desktop move its held job to a new connection', () => {
     const rig = new Rig()
       .connected()
       .answered()
@@ -362,7 +362,7 @@ describe('drain', () => {
     expect(exit(rig)).toBeUndefined();
   });
 
-  it('of the gateway: a desktop finishes its job, sends bye, and connects again after a while', () => {
+  it('that the gateway requests makes a desktop finish its job, send bye, and reconnect after a while', () => {
     const rig = new Rig({ slots: 2 })
       .connected()
       .answered()

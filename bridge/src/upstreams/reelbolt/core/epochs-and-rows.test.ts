@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { readAssignment, writeAssignment } from './index.js';
 import { JOB, Rig, refOf, SESSION } from './rig.test-kit.js';
 
-describe('the journal has the job as it is', () => {
+describe("the journal's row matches the job in memory", () => {
   const running = () => new Rig().connected().held().running('op-1');
   const used = { kind: 'sessionRefused', ref: refOf('op-1'), why: 'used', message: 'used' } as const;
   const cancel = { type: 'cancel', jobId: JOB, payload: { reason: 'user', graceSec: 10 } } as const;
@@ -16,7 +16,7 @@ describe('the journal has the job as it is', () => {
     ['with an answer that was too large', () => running().settled('op-1').closed(1009)],
     ['cancelled', () => running().gateway(cancel)],
     ['failed', () => running().failedOp('op-1', 'session_lost')],
-  ])('%s', (_, play) => {
+  ])('for a job in this state: %s', (_, play) => {
     const rig = play();
     const job = rig.state.jobs.get(JOB);
     expect(rig.records.at(-1)).toEqual({ id: JOB, validUntil: job.leaseUntil, text: writeAssignment(job) });
@@ -41,7 +41,7 @@ describe('after the job was assigned again, its earlier epoch', () => {
     expect([rig.types, rig.state.jobs.get(JOB)]).toEqual([[], before]);
   });
 
-  it('does not vouch for the broker', () => {
+  it('cannot get the job accepted with its own probe of the broker', () => {
     const rig = new Rig().connected().assign().assign({ leaseEpoch: 2 }, 'assign-2');
     rig.input({ kind: 'brokerProbed', jobId: JOB, epoch: 1, alive: true });
     expect(rig.of('accept')).toEqual([]);

@@ -17,7 +17,7 @@ describe('after the answer to close [RB-JOB-08]', () => {
     expect(close(at020().text(assign020()).input(probed)).types).toEqual(['op.response', 'complete']);
   });
 
-  it("ReelBolt's gets none until it has ended the job itself, and a heartbeat frees the slot", () => {
+  it("ReelBolt's gateway gets complete only after 6 s, and a heartbeat frees the slot at once", () => {
     const rig = close(new Rig().atReelBolt().answered().held()).sessionGone();
     expect(rig.types).toEqual(['op.response', 'heartbeat']);
     expect(rig.of('heartbeat').at(-1)?.payload).toEqual({ freeSlots: 1, running: [] });
@@ -26,7 +26,7 @@ describe('after the answer to close [RB-JOB-08]', () => {
     expect(rig.advance(15_000).state.jobs.size).toBe(0);
   });
 
-  it('one habit of ours is not enough', () => {
+  it('a gateway with only one of the two signs of our old releases gets no complete at once', () => {
     const namesSession = at020().text(assign020().replace('"payload"', `"sessionId":"${SESSION}","payload"`));
     const wholeSeconds = new Rig().atReelBolt().text(assign020());
     for (const rig of [namesSession, wholeSeconds]) expect(close(rig.input(probed)).types).toEqual(['op.response']);
@@ -36,7 +36,7 @@ describe('after the answer to close [RB-JOB-08]', () => {
     ['reelhost-gateway', '00Z', ['op.response', 'complete']],
     ['other', '00.000Z', ['op.response']],
     [7, '00.000Z', ['op.response', 'complete']],
-  ])('welcome.software %s outranks the time', (software, seconds, types) => {
+  ])('welcome.software %s counts for more than the format of serverTime', (software, seconds, types) => {
     const welcome = WELCOME_020.replace('00.000Z"', `${seconds}","software":${JSON.stringify(software)}`);
     const rig = new Rig().brokerUp().input({ kind: 'linkUpgraded', generation: 1, skewMs: 0 }).text(welcome);
     expect(close(rig.text(assign020()).input(probed)).types).toEqual(types);
@@ -52,7 +52,7 @@ describe('after the answer to close [RB-JOB-08]', () => {
     expect(rig.of('complete')).toEqual([]);
   });
 
-  it('a bridge that stops leaves without waiting for that', () => {
+  it('a bridge that stops sends bye without waiting to send complete', () => {
     const rig = new Rig().atReelBolt().answered().held().input({ kind: 'stopRequested', reason: 'shutdown' });
     expect(close(rig).sessionGone().types).toEqual(['op.response', 'heartbeat', 'bye']);
   });
@@ -106,7 +106,7 @@ it.each([
   expect(statusOf(state, now).jobs).toMatchObject([names]);
 });
 
-it('status quotes a close reason as printable text, and guesses only without one', () => {
+it('status quotes a close reason as printable text, and guesses the cause only if none is given', () => {
   const reasonAfter = (code: number, reason: string) => {
     const { state, now } = new Rig().connected().closed(code, reason);
     return statusOf(state, now).reason;

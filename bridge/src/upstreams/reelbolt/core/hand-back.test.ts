@@ -111,7 +111,7 @@ describe("at ReelBolt's gateway", () => {
     expect(rig.of('fail')).toMatchObject([{ payload: { class: 'runner', code: 'shutting_down' } }]);
   });
 
-  it('a session moves only when the engine has forgotten that it chose this host for the newest one', () => {
+  it('a session is handed back only 5 s after the host has accepted its newest session', () => {
     const rig = desktop().held({ jobType }).running('op-1', 'exec').advance(60_000).held({ jobType, jobId: NEXT });
     rig
       .advance(1_000)
@@ -193,7 +193,7 @@ describe("at ReelBolt's gateway", () => {
   it.each([
     ['video.compile', 'lease_expired'],
     [jobType, 'workspace_expired'],
-  ])('the history learns that a sleep has ended the lease of a %s', (type, reason) => {
+  ])('the history records that a sleep has ended the lease of a %s', (type, reason) => {
     const rig = desktop().held({ jobType: type }).running('op-1').settled('op-1').sleep(45_000).advance(0);
     expect(rig.did('closeSession')).toMatchObject([{ reason }]);
   });
@@ -208,12 +208,12 @@ describe("at ReelBolt's gateway", () => {
     expect(rig.did('closeSession').map((effect) => effect.reason)).toEqual([recorded]);
   });
 
-  it('the history learns that a compile was given up for want of an executor', () => {
+  it('the history records that a compile was given up because it had no executor', () => {
     const rig = desktop().held().running('op-1').settled('op-1').input({ kind: 'runtimesChanged', runtimes: [] });
     expect(rig.advance(30_000).did('closeSession')).toMatchObject([{ reason: 'unserved' }]);
   });
 
-  it('a refused lease may be that of a cancelled run, so the history does not call it failed', () => {
+  it('a refused lease is recorded as lease_lost, not as a failure, because the run may be cancelled', () => {
     const rig = desktop()
       .held()
       .running('op-1')

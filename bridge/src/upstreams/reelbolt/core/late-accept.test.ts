@@ -29,12 +29,12 @@ describe.each([
     expect([rig.state.jobs.size, rig.did('closeSession').length]).toEqual([0, 1]);
   });
 
-  test('does not protect the confirmed epoch from the next cancel', () => {
+  test('leaves a later cancel of the confirmed epoch effective', () => {
     expect(cancel(start().answer([{ jobId: JOB, ok: true }])).of('complete')).toMatchObject(CANCELLED);
   });
 });
 
-test('the reply to a heartbeat of the first epoch decides nothing', () => {
+test('a refused lease in the reply to a heartbeat of the first epoch does not end the second', () => {
   const rig = new Rig().atReelBolt().held().advance(15_000).held({ leaseEpoch: 2 });
   cancel(rig.answer([{ jobId: JOB, ok: false }])).answer([{ jobId: JOB, ok: true }]);
   expect(rig.state.jobs.get(JOB)).toMatchObject({ epoch: 2, ending: null });

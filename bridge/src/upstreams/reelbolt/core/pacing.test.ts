@@ -39,7 +39,7 @@ function answered(rig: Rig): string[] {
   return rig.of('op.response').map(({ jobId }) => jobId);
 }
 
-test.each([3_000, 14_000])('answers of 36 s each cross in turn, also %d ms after a heartbeat', (ageMs) => {
+test.each([3_000, 14_000])('answers of 36 s each are sent in turn, also %d ms after a heartbeat', (ageMs) => {
   const rig = withSessions().advance(ageMs);
   for (const jobId of JOBS) read(rig, jobId, MEGABYTE);
   if (rig.types.includes('heartbeat')) rig.answer();
@@ -50,14 +50,14 @@ test.each([3_000, 14_000])('answers of 36 s each cross in turn, also %d ms after
   expect([rig.generation, rig.state.jobs.size]).toEqual([1, 3]);
 });
 
-test('a line that dies during an answer of 100 kB leaves time for a second dial', () => {
+test('a connection that dies during an answer of 100 kB leaves time for a second dial', () => {
   const rig = read(withSessions(), 'a', JSON.stringify({ content: 'x'.repeat(100_000) }));
   expect([rig.advance(30_000).generation, rig.advance(2_000).generation]).toEqual([1, 2]);
   resume(rig.advance(5_000));
   expect([rig.generation, rig.state.jobs.size, rig.did('closeSession')]).toEqual([3, 3, []]);
 });
 
-test('an answer of 200 kB that needs 36 s crosses at its second try', () => {
+test('an answer of 200 kB that needs 36 s is delivered at its second try', () => {
   const rig = resume(read(withSessions(), 'a').advance(33_000));
   arrive(read(rig, 'a').advance(36_000));
   expect([rig.generation, rig.state.jobs.size]).toEqual([2, 3]);
@@ -85,7 +85,7 @@ test.each([
   ['another', 40_000, 'abc'],
   ['another', 100, 'acb'],
   ['reelhost-gateway', 40_000, 'acb'],
-])('with the software %s, the small answer c to a request of %d bytes leaves as in %s', (software, bytes, order) => {
+])('with the software %s and a request c of %d bytes, the answers leave in the order %s', (software, bytes, order) => {
   const rig = new Rig({ slots: JOBS.length }).brokerUp().welcome([], { software });
   for (const jobId of JOBS) rig.held({ jobId });
   read(read(read(rig, 'a'), 'b'), 'c', '{}', 'op-1', { content: 'x'.repeat(bytes) });
@@ -102,14 +102,14 @@ test('the answer to a large request that is cut off leaves before the failure of
   expect(rig.of('op.response').at(-1)).toMatchObject({ jobId: 'c', payload: { error: { code: 'op_expired' } } });
 });
 
-test('answers leave together while their receipts wait behind a slow request', () => {
+test('a waiting answer is sent after a second if a slow request delays the receipt of the last one', () => {
   const rig = withSessions().input({ kind: 'linkReceiving', generation: 1, isReceiving: true });
   read(read(read(rig, 'a'), 'b'), 'c', JSON.stringify({ content: 'x'.repeat(1_800_000) }));
   expect(answered(rig)).toEqual(['a']);
   expect(answered(rig.advance(1_000))).toEqual(['a', 'b']);
 });
 
-test('an answer that cannot cross fails after two tries, and alone, however much the gateway says', () => {
+test('an answer that is too large for a slow connection fails after two tries, and no other does', () => {
   const rig = withSessions();
   for (const generation of [2, 3]) {
     read(read(rig, 'a', MEGABYTE), 'b')
@@ -138,7 +138,7 @@ test('a gateway that dies after a large answer is left as early as any other', (
   expect(rig.advance(30_000).generation).toBe(2);
 });
 
-test('a cancel drops the waiting answer, but a failure follows it', () => {
+test("a cancel drops a job's waiting answer, but a fail is sent only after that answer", () => {
   const rig = withSessions();
   for (const jobId of JOBS) read(rig, jobId);
   rig
@@ -155,7 +155,7 @@ test('a cancel drops the waiting answer, but a failure follows it', () => {
   expect(answered(rig)).toEqual(['a', 'c']);
 });
 
-test('a drain does not take a session for idle while its answer is under way', () => {
+test('a drain does not treat a session as idle while its answer is being sent', () => {
   const rig = read(read(withSessions(), 'a'), 'b').input({ kind: 'stopRequested', reason: 'SIGTERM' });
   expect(rig.advance(25_000).did('closeSession')).toEqual([]);
 });
@@ -167,13 +167,13 @@ test('the new connection after a pause waits for a large answer', () => {
   expect(arrive(rig).did('dial')).toHaveLength(1);
 });
 
-test('a request that is arriving is not silence, until the leases are nearly over', () => {
+test('a request that is still arriving keeps the connection, until the leases are nearly over', () => {
   const rig = withSessions().input({ kind: 'linkReceiving', generation: 1, isReceiving: true });
   expect(rig.advance(39_000).generation).toBe(1);
   expect([resume(rig.advance(2_000)).generation, rig.state.jobs.size]).toEqual([2, 3]);
 });
 
-test('a gateway that asks on and never reads is cut off', () => {
+test('a gateway that keeps sending requests and never reads is disconnected', () => {
   const rig = withSessions();
   const largest = JSON.stringify({ content: 'x'.repeat(4_000_000) });
   for (let count = 0; count < 13; count += 1) read(rig, 'a', largest, `op-${count}`);

@@ -60,7 +60,7 @@ it('a hello without an answer leaves the job on the old connection', () => {
 it.each([
   ['the same', {}, 2],
   ['another', OTHER, 1],
-])('close is answered, where it was asked, once the host can be chosen at %s replica', (_, replica, generation) => {
+])('close is answered on the right connection once the host is available at %s replica', (_, replica, generation) => {
   const rig = closing().advance(1_000);
   expect(answers(rig, 'c')).toEqual([]);
   expect(answers(rig.welcome(HELD, replica), 'c')).toEqual([generation]);
@@ -75,7 +75,7 @@ it('close waits no longer than 10 s, and not during a pause', () => {
 it.each([
   ['got no welcome', (rig: Rig) => rig.advance(10_000)],
   ['broke', (rig: Rig) => rig.input({ kind: 'linkClosed', generation: 2, code: 1006, reason: '' })],
-])('the late 4409 for a new connection that %s is not taken for another host', (_, lose) => {
+])('the late 4409 for a new connection that %s does not count as a take-over', (_, lose) => {
   const rig = lose(idle().input(upgraded)).closed(4409);
   expect([rig.state.supersededAt, rig.did('closeSession'), rig.redialIn <= 5_000]).toEqual([[], [], true]);
   expect(answers(rig.advance(rig.redialIn).welcome(HELD).running('op-2').settled('op-2'), 'op-2')).toEqual([3]);
@@ -87,7 +87,7 @@ it('the replica that got the answer to close has its 5 s to end the job, before 
   expect(rig.advance(1_000).of('complete')).toHaveLength(1);
 });
 
-it('the back-off after another replica ends with the job, and that after a failed dial does not', () => {
+it('the back-off after reaching another replica ends with the job, but that after a failed dial stays', () => {
   const rig = idle().welcome(HELD, OTHER).mark();
   rig.gateway({ type: 'cancel', jobId: JOB, payload: { reason: 'user', graceSec: 10 } });
   expect(rig.did('dial')).toHaveLength(1);
@@ -101,6 +101,6 @@ it('the welcome of another replica does not answer an earlier hello, whose 4409 
   expect([rig.state.supersededAt, rig.did('closeSession')]).toEqual([[], []]);
 });
 
-it('a 4409 means another host once every hello has its welcome', () => {
+it('a 4409 counts as a take-over once every hello has its welcome', () => {
   expect(idle().welcome(HELD, OTHER).closed(4409).state.supersededAt).toHaveLength(1);
 });

@@ -58,7 +58,7 @@ test('more than 16,384 texts under url and putUrl are refused', () => {
   expect(withhold(manifest(16_385))).toBeNull();
 });
 
-test('a URL is found behind any number of others in its run, and in a later run', () => {
+test('a secret URL is found after other URLs in the same word, and in a later word', () => {
   const secret = ['://://a?b', 'x://y ://z?', 'a@b ://c@d'];
   const open = ['a? ://b', '?://@'.slice(0, 4), '@ x://y'];
   const { secrets } = withholdUrls(JSON.stringify({ argv: [...secret, ...open] }));

@@ -100,7 +100,7 @@ describe('assign', () => {
     expect(rig.of('reject')).toMatchObject([{ payload: { reason: 'busy' } }]);
   });
 
-  it('a session may have any id of the protocol, and an op any time limit: the broker gets what it takes', () => {
+  it('any session id and time limit of the protocol are converted into ones that the broker accepts', () => {
     const sessionId = `ses:${'x'.repeat(124)}`;
     const rig = new Rig().connected().held({ timeoutSec: 1e9 }).op('op-1', 'ffmpeg', { sessionId, timeoutSec: 1e9 });
     const [first] = rig.did('openSession');
@@ -318,7 +318,7 @@ describe('ops', () => {
     ]);
   });
 
-  it('the same is true after a restart of the bridge, which opens the session again first', () => {
+  it('after a restart the bridge reopens the session, then answers a repeated op and the next one', () => {
     const rig = new Rig().connected().held().running('op-1').settled('op-1').reborn();
     rig.brokerUp().welcome([{ jobId: JOB, leaseEpoch: 1 }]);
     rig.op('op-1').op('op-2');
@@ -329,7 +329,7 @@ describe('ops', () => {
     expect(rig.of('op.response').map(({ payload }) => payload.ok)).toEqual([true, true]);
   });
 
-  it('a crowd of ops beside a running one asks the broker for at most 256 of them', () => {
+  it('many ops beside a running one cause at most 256 lookups at the broker', () => {
     const rig = new Rig().connected().held().running('op-1').mark();
     for (let at = 0; at < 300; at += 1) rig.op(`crowd-${at}`);
     expect(rig.did('recallOp')).toHaveLength(256);
@@ -339,7 +339,7 @@ describe('ops', () => {
     );
   });
 
-  it('an op with more URLs than a job can keep secret fails, and no URL is written down', () => {
+  it('an op with more URLs than a job can keep secret fails, and no URL is stored', () => {
     const manifest = Array.from({ length: 16_385 }, () => ({ url: 'https://o.invalid/k?sig=1' }));
     const rig = new Rig().connected().held().op('op-1', 'hydrate', { args: { manifest } });
     expect(rig.did('openSession')).toEqual([]);
@@ -434,7 +434,7 @@ describe('ops', () => {
     expect(rig.of('op.response')).toMatchObject([{ sessionId: SESSION, payload: { ok: true } }]);
   });
 
-  it('after a restart of the broker every unsettled order is repeated, secrets included', () => {
+  it('after a restart of the broker every unsettled op is enqueued again, secrets included', () => {
     const rig = new Rig()
       .connected()
       .held()

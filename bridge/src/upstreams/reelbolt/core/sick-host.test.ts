@@ -5,7 +5,7 @@ const held = () => new Rig().connected().answered().held();
 const withdrawn = { kind: 'runtimesChanged', runtimes: [] } as const;
 const failures = (rig: Rig) => rig.of('fail').map(({ payload }) => payload);
 
-it('a job whose executor stays away for 30 s fails as the fault of the runner', () => {
+it('a job whose executor is unavailable for 30 s fails as the fault of the runner', () => {
   for (const rig of [held(), held().running('op-1')]) {
     expect(failures(rig.input(withdrawn).advance(29_000))).toEqual([]);
     expect(failures(rig.advance(4_000))).toMatchObject([
@@ -29,13 +29,13 @@ it('finished work succeeds although no executor serves its close', () => {
   expect(rig.of('complete')).toMatchObject([{ payload: { outcome: 'succeeded' } }]);
 });
 
-it('a broker gets two minutes, and its executors 30 s more', () => {
+it('a job waits two minutes for a lost broker, and 30 s more for its executors', () => {
   const away = () => held().running('op-1').input({ kind: 'brokerLost' }).advance(115_000);
   expect(failures(away().brokerUp([]).advance(25_000))).toEqual([]);
   expect(failures(away().advance(10_000))).toMatchObject([{ code: 'broker_unavailable' }]);
 });
 
-it('a wedged broker gets ten minutes, and a full one two', () => {
+it('a job waits ten minutes for a wedged broker, and two for one whose disk is full', () => {
   for (const [isFull, limitMs] of [
     [false, 600_000],
     [true, 120_000],
@@ -46,13 +46,13 @@ it('a wedged broker gets ten minutes, and a full one two', () => {
   }
 });
 
-it('the successor of a wedged broker gets its own two minutes', () => {
+it('a job waits another two minutes for the successor of a wedged broker', () => {
   const rig = held().input({ kind: 'brokerWedged', isFull: false }).advance(180_000);
   expect(failures(rig.input({ kind: 'brokerLost' }).advance(115_000))).toEqual([]);
   expect(failures(rig.advance(10_000))).toMatchObject([{ code: 'broker_unavailable' }]);
 });
 
-it('with a cloned key the pause grows, the gateway is told, and the third take-over ends the fight', () => {
+it('with a cloned key the back-off grows, hello counts the take-overs, and the third ends the dialling', () => {
   const rig = new Rig().connected().answered().closed(4409);
   rig.advance(rig.redialIn).welcome().advance(90_000).closed(4409);
   expect(rig.redialIn).toBeGreaterThanOrEqual(420_000);
@@ -61,7 +61,7 @@ it('with a cloned key the pause grows, the gateway is told, and the third take-o
   expect(rig.state.link.phase).toBe('halted');
 });
 
-it('hello lists what every executor has, added ops and labels, and stays bounded', () => {
+it('hello lists the capabilities that all executors share, added ops and labels, within a size limit', () => {
   const serving = (task: object) => ({ tasks: { 'reelbolt.video.compile.v1': task } });
   const filters = Array.from({ length: 3_000 }, (_, at) => `filter${at}`);
   const rig = new Rig({ labels: ['site=berlin'] }).brokerUp([

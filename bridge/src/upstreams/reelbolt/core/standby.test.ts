@@ -14,7 +14,7 @@ it('a host keeps its connection and its offer through standby, and accepts a job
   expect(['hello', 'accept', 'drain', 'bye'].map((type) => rig.of(type).length)).toEqual([1, 1, 0, 0]);
 });
 
-it('a job goes back within seconds if its executor fails to start twice after standby', () => {
+it('a job is given back within seconds if its executor fails to start twice after standby', () => {
   const rig = host(asleep).held().running('op-1');
   rig.input(registry(faulty('ffmpeg'))).input(registry(faulty('ffmpeg', 2)));
   rig.input(registry(faulty('ffmpeg', 2)));

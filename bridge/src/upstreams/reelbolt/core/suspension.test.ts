@@ -33,7 +33,7 @@ it('a paused compile keeps its lease, the host takes no other job, and the op is
 it.each([
   ['pause --now', pauseNow],
   ['a guest rule', guestRule],
-])('under %s an op continues before its timeout, and has the whole repeated request', (_, pause) => {
+])('under %s an op continues before its timeout, and a repeated request gets the whole timeout', (_, pause) => {
   const rig = compile(60).running('op-1').input(pause);
   expect([runsOn(rig.advance(56_900)), runsOn(rig.advance(100))]).toEqual([false, true]);
   expect(runsOn(rig.advance(3_000).op('op-1').advance(56_000))).toBe(true);
@@ -51,7 +51,7 @@ it('a guest rule leaves a job its whole timeout, also over several ops and a res
   expect(ends(rig.advance(290_000))).toEqual([]);
 });
 
-it("at our own gateway a guest rule suspends for half of the op's timeout, which then has not run", () => {
+it('at our gateway a guest rule suspends an op for half of its timeout, and that time does not count', () => {
   const rig = new Rig().connected().answered().held().running('op-1').input(guestRule);
   expect([runsOn(rig.advance(29_900)), runsOn(rig.advance(100))]).toEqual([false, true]);
   expect(ends(rig.advance(60_000))).toEqual([]);
@@ -61,7 +61,7 @@ it.each([
   ['ffprobe', 60],
   ['ffmpeg', 30],
   ['stat', 120],
-])('%s with a timeout of %i s runs during a pause, and the stated time stays', (op, timeoutSec) => {
+])('%s with a timeout of %i s runs during a pause, and the stated limit is unchanged', (op, timeoutSec) => {
   const rig = compile().input(pauseNow);
   const stated = limits(rig);
   expect([runsOn(rig.running('op-1', op, { timeoutSec })), limits(rig)]).toEqual([true, stated]);
@@ -75,7 +75,7 @@ it('the job token limits a pause, and the timeout of the job does not', () => {
   expect(rig.did('closeSession')).toMatchObject([{ reason: 'pause_too_long' }]);
 });
 
-it('the history learns that a job which was never suspended has timed out', () => {
+it('the history records that a job which was never suspended has timed out', () => {
   expect(compile(5).running('op-1').settled('op-1').advance(20_000).did('closeSession')).toMatchObject([
     { reason: 'timed_out' },
   ]);
@@ -97,7 +97,7 @@ it('neither a reconnect nor a restart of the bridge or the broker moves the limi
   expect([runsOn(rig), runsOn(rig.advance(45_000))]).toEqual([false, true]);
 });
 
-it('a job from the journal of 0.4.0 is judged by the gateway that resumes it', () => {
+it('a job from the journal of 0.4.0 counts as replayable or not by the gateway that resumes it', () => {
   const { atOwnGateway: _, ...row } = JSON.parse(compile().running('op-1').records.at(-1).text);
   const rig = new Rig({}, [JSON.stringify(row)]).input(pauseNow).brokerUp();
   rig.gatewayKind = 'reelbolt';
@@ -118,7 +118,7 @@ it.each([
   expect([runsOn(rig), runsOn(rig.input({ kind: 'stopRequested', reason: 'shutdown' }))]).toEqual([false, true]);
 });
 
-it('an op runs while leave waits for it, and is suspended again if that command was killed', () => {
+it('an op runs while `leave` waits for it, and is suspended again if that command was killed', () => {
   const rig = compile().running('op-1', 'ffmpeg', { timeoutSec: 600 });
   rig.input({ ...pauseNow, leavesBy: rig.now + 120_000 });
   expect([runsOn(rig.advance(119_900)), runsOn(rig.advance(100))]).toEqual([true, false]);
@@ -131,7 +131,7 @@ it('a stop waits for a compile between two ops until its limit, and records that
   expect(rig.advance(1_000).did('closeSession')).toMatchObject([{ reason: 'owner_stopped' }]);
 });
 
-it('an idle limit that the owner has given also ends such a compile', () => {
+it('a stop ends a compile between two ops at the idle limit that the owner has set', () => {
   const rig = new Rig({ unreplayedIdleMs: 3_000 }).atReelBolt().answered().held();
   expect(ends(rig.input({ kind: 'stopRequested', reason: 'shutdown' }).advance(3_000))[0]).toBe('fail');
 });
@@ -139,13 +139,13 @@ it('an idle limit that the owner has given also ends such a compile', () => {
 it.each([
   ['between two ops', (rig: Rig) => rig.running('op-1').settled('op-1')],
   ['during a transfer', (rig: Rig) => rig.running('op-1', 'stage').input(pauseNow).settled('op-1')],
-])('the time that a pause %s states stays true, although it suspended no op', (_, play) => {
+])('a pause %s keeps the job until the stated limit, although it suspended no op', (_, play) => {
   const rig = play(compile(100)).input(pauseNow);
   expect(limits(rig)).toEqual([385, 385]);
   expect(rig.input(plainPause).advance(384_000).did('closeSession')).toEqual([]);
 });
 
-it('a job that outlasts its whole timeout after a guest rule has timed out, and no pause is blamed', () => {
+it('a job that exceeds its timeout after a guest rule is recorded as timed out, not as paused too long', () => {
   const rig = compile(100).running('op-1').input(guestRule).advance(1_000).input(plainPause).settled('op-1');
   expect(rig.advance(384_000).did('closeSession')).toMatchObject([{ reason: 'timed_out' }]);
 });

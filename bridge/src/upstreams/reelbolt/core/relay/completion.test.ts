@@ -26,7 +26,7 @@ test.each([
   ['JSON', true, JSON_TYPE, '{"choices":[{"finish_reason":"stop"}]}\n'],
   ['JSON whose finish_reason is null', false, JSON_TYPE, '{"choices":[{"finish_reason":null}]}'],
   ['cut JSON', false, JSON_TYPE, '{"choices":[{"finish_reason":"stop"}'],
-])('%s: whole is %s, wherever the text is split', (_what, isWhole, contentType, text) => {
+])('a reply (%s) counts as complete: %s, wherever its text is split', (_what, isWhole, contentType, text) => {
   for (let at = 0; at <= text.length; at += 1) {
     const completion = Completion.of(contentType, true);
     completion.add(text.slice(0, at));

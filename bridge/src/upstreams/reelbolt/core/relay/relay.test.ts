@@ -67,7 +67,7 @@ test('a gateway that does not read gets one window, the server is paused, and he
   expect([textOf('a').length, effects('resumeCall').length, rig.records]).toEqual([200_013, 1, []]);
 });
 
-test('no ping leaves while a large request arrives, and the answer ends after it', () => {
+test('no ping is sent while a large request arrives, and the answer is completed afterwards', () => {
   const { rig, ask, respond, pong, count, textOf } = relaying();
   const call = ask('a');
   rig.input({ kind: 'linkReceiving', generation: rig.generation, isReceiving: true });
@@ -96,7 +96,7 @@ test('without a timeout a request has five minutes, and its hold outlasts the ab
   expect(effects('releaseHold')).toHaveLength(1);
 });
 
-test('a request waits for a job, and keeps its place at the broker', () => {
+test("a request waits while a job has the resources, and keeps its position in the broker's queue", () => {
   const { rig, effects, ask, poll, count, errors } = relaying();
   ask('a', 'refused');
   poll('refused', 2_000);
@@ -136,7 +136,7 @@ test.each([
   expect([errors(), count('callModel'), count('releaseHold')]).toEqual([expected, 0, 1]);
 });
 
-test('the broker hears when no request waits any more, and is then left alone', () => {
+test('the broker is notified when no request waits any more, and is then no longer polled', () => {
   const { effects, ask, cancel, poll } = relaying();
   ask('a', 'refused');
   cancel('a');
@@ -144,7 +144,7 @@ test('the broker hears when no request waits any more, and is then left alone', 
   expect(effects('takeHold').map(({ request }) => request.waiters)).toEqual([[1], []]);
 });
 
-test('a request takes its place while the server is full, and an answer starts only the oldest', () => {
+test('a request queues at the broker while the server is full, and a grant starts only the oldest', () => {
   const { effects, answerOnce, ask, finish, poll, count } = relaying({ gpu: 1 }, {}, { concurrency: 2 });
   const lastWaiters = () => effects('takeHold').at(-1).request.waiters;
   for (const id of 'abcd') ask(id);
@@ -158,7 +158,7 @@ test('a request takes its place while the server is full, and an answer starts o
   expect([count('callModel'), count('releaseHold')]).toEqual([3, 0]);
 });
 
-test('a cancelled request is closed for a waiting one, but not while that waits for a job', () => {
+test('a cancelled call is aborted for a waiting request, but not while that request waits for a job', () => {
   const { effects, ask, cancel, poll, count } = relaying({ gpu: 1 }, {}, { concurrency: 2 });
   for (const id of 'ab') ask(id, 'held', 0, false);
   for (const id of 'ab') cancel(id);
@@ -168,7 +168,7 @@ test('a cancelled request is closed for a waiting one, but not while that waits 
   expect([count('callModel'), count('abortCall'), count('releaseHold')]).toEqual([3, 1, 0]);
 });
 
-test('a rejected key is shown until the server accepts one where it has rejected it', () => {
+test('a rejected key is shown until the server accepts the key for the same kind of request', () => {
   const { rig, ask, finish } = relaying();
   const isRejected = () => statusOf(rig.state, rig.now).model.isKeyRejected === true;
   const list = () => rig.input({ kind: 'modelsListed', serverKind: 'llamacpp', models: ['a'] });
@@ -189,7 +189,7 @@ test('the number of waiting requests has a limit', () => {
   expect(errors()).toEqual(['69 busy']);
 });
 
-test('a request waits for a restart of the broker; one whose hold that has lost is ended', () => {
+test('a request waits for a restart of the broker, and one that loses its hold in the restart fails', () => {
   const { rig, answerHold, ask, poll, count, errors } = relaying();
   ask('a');
   rig.input({ kind: 'brokerLost' });
@@ -244,7 +244,7 @@ test.each([null, 'ended with exit code 1'])('a job gets the hold after the unloa
   expect(statusOf(rig.state, rig.now).model.unloadProblem ?? null).toBe(problem);
 });
 
-test.each(['wanted', 'held'])('a request polls for its place during a slow unload command (%s)', (state) => {
+test.each(['wanted', 'held'])('a request keeps polling the broker during a slow unload command (%s)', (state) => {
   const { rig, ask, finish, poll, count, effects } = relaying({ gpu: 1 }, {}, { canUnload: true });
   finish(ask('a'));
   poll('wanted');
@@ -258,7 +258,7 @@ test.each(['wanted', 'held'])('a request polls for its place during a slow unloa
   expect(count('callModel')).toBe(2);
 });
 
-test('a request that the limit of a drain ends is followed by the unload command', () => {
+test('the unload command runs after the drain limit has ended a request', () => {
   const { rig, ask, respond, count } = relaying({ gpu: 1 }, {}, { canUnload: true });
   respond(ask('a'), 'data: {}');
   rig.input({ kind: 'stopRequested', reason: 'shutdown' }).advance(122_000);
@@ -295,7 +295,7 @@ test('an unused model is unloaded after five minutes, and before the bridge ends
   expect(rig.input({ kind: 'modelUnloaded', problem: null }).of('bye')).toHaveLength(1);
 });
 
-test('half an answer ends with an error after its text, and counts as failed', () => {
+test('an incomplete answer ends with an error after its text, and counts as failed', () => {
   const { rig, ask, respond, errors, textOf } = relaying();
   const text = 'data: {"choices":[{"index":0,"delta":{"content":"a"},"finish_reason":null}]}\n\n';
   const call = ask('a');
@@ -345,7 +345,7 @@ test('the old connection serves during a renewal, and hello follows when the gat
   expect([hellos(), errors(), rig.of('bye')]).toEqual([2, [], []]);
 });
 
-test('a new connection that meets no gap is dropped, and only after five minutes are requests refused', () => {
+test('a new connection is dropped while a request runs, and requests are refused only after five minutes', () => {
   const { rig, ask, finish, pong, count, errors, upgrade, hellos } = renewing();
   const long = ask('long', 'held', 900);
   rig.advance(33_000);

@@ -41,7 +41,7 @@ test('it follows a link that becomes slow', () => {
   expect(fill((now) => (now < 3_000 ? 12_500 : 125), 20, 8_000).worstMs).toBeLessThan(200);
 });
 
-test('a pong that nobody asked for opens nothing, and the latest one is enough', () => {
+test('an unrequested pong does not open the window, and the pong for the latest ping does', () => {
   const window = new SendWindow();
   const marks = [8_192, 8_192].map((bytes) => {
     window.count(bytes, 0);
