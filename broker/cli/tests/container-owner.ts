@@ -24,7 +24,7 @@ export class ContainerOwner extends Owner {
     this.write('events');
   }
 
-  /** Raises the jobs' priority to `low`, because the default would starve the Docker client on a busy machine. */
+  /** Sets the jobs' priority to `low`, because `lowest` would starve the Docker client on a busy machine. */
   override configure(text: string): void {
     super.configure(`[guest]\npriority = "low"\n${text}`);
   }
