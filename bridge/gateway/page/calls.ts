@@ -46,7 +46,7 @@ export interface Listener {
 }
 
 const AGAIN_MS = 2_000;
-/** After this much silence the connection counts as lost, because the gateway sends an event at least every 15 s. */
+/** After this much silence the connection counts as lost, because a healthy gateway sends an event every 15 s. */
 const SILENT_MS = 30_000;
 
 /** Follows the fleet until the returned function is called. */

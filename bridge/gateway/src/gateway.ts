@@ -186,8 +186,8 @@ export class Gateway {
   }
 
   /**
-   * Revokes a device: cancels its jobs, sends `bye`, and closes its connection with 4401. Other gateways do the same
-   * within seconds. Returns false if the device is unknown.
+   * Revokes a device: ends its jobs' leases, sends `cancel` and `bye`, and closes its connection with 4401. Other
+   * gateways do the same within seconds. Returns false if the device is unknown.
    */
   async revokeDevice(deviceId: string): Promise<boolean> {
     return await revoke(this.parts, deviceId);

@@ -14,7 +14,7 @@ export interface QueueRow {
   /** When the job that has waited longest was created. */
   readonly oldestAt: string | null;
   readonly held: number;
-  /** The number of waiting jobs that no connected runner can take. */
+  /** The number of waiting jobs that no connected runner could take, even if it had a free slot. */
   readonly unserved: number;
   /** The organisation of some of the unserved jobs, or null. */
   readonly unservedOrg: string | null;

@@ -29,7 +29,7 @@ export interface Lane {
   readonly jobType: string;
   readonly runtimeImageDigest: string | null;
   readonly fontsetVersion: string | null;
-  /** Absent if the jobs avoid no runner, and require nothing beyond `runtimeImageDigest` and `fontsetVersion`. */
+  /** Absent if no runner is avoided or slow, and the jobs require at most the image digest and the font set. */
   readonly needs?: {
     readonly requires: Requirements;
     readonly avoidRunners: readonly string[];

@@ -103,7 +103,8 @@ interface RunnerPresence extends Pick<Capabilities, 'container' | 'agentVersion'
   readonly name: string;
   readonly running: number;
   /**
-   * Empty while the runner is paused, quarantined or outdated, or ReelBolt's engine would choose it and wait in vain.
+   * Empty while the runner is paused, quarantined or outdated. ReelBolt's engine would otherwise choose the runner and
+   * wait in vain.
    */
   readonly jobTypes: readonly string[];
 }

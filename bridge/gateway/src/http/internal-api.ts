@@ -163,7 +163,7 @@ async function cancel({ jobsInHand, runners }: ApiParts, jobId: string, failure?
   return json(isTerminal(job.state) ? 200 : 202, jobView(job, runners));
 }
 
-/** Ends an execution. The reaper's next round cancels its jobs, including those that are submitted later. */
+/** Ends an execution. The reaper cancels its jobs, including those that are submitted during the next day. */
 async function endExecution({ store, clock }: ApiParts, name: string): Promise<HttpAnswer> {
   const executionId = textOf({ executionId: textOfPath(name) }, 'executionId');
   await store.jobs.endExecution(executionId, clock.now());

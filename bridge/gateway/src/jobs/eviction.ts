@@ -9,7 +9,8 @@ const SILENT_AFTER_MS = 45_000;
 const WAITING_AFTER_MS = 3_000;
 
 /**
- * Evicts jobs without keepalives that block waiting jobs. Silence before `reachableSince` does not count.
+ * Cancels the jobs with `evictWhenSilent` whose keepalives have stopped, if they block waiting jobs. Silence before
+ * `reachableSince` does not count.
  * @returns the queued jobs that have ended
  */
 export async function evictSilent(

@@ -59,7 +59,8 @@ export class Rounds {
   async start(): Promise<void> {
     this.#reachableSince = this.parts.clock.now();
     await this.#reap();
-    // Start with a grace period, because only the holder of the leader lease can tell whether an outage has just ended.
+    // A gateway that has not reaped starts with a grace period, because only the holder of the leader lease can tell
+    // whether an outage has just ended.
     if (!this.#hasReaped) this.parts.availability.keepCalm();
     await this.#look();
     this.#repeat(this.parts.limits.reaperEveryMs, () => this.#reap());

@@ -10,8 +10,8 @@ import { DatabaseAway } from '../store/database.js';
 
 const EVERY_MS = 1_000;
 /**
- * The maximum time between events. Proxies close silent connections, and the dashboard reconnects after 30 s of
- * silence.
+ * The maximum time between events while the database is available. Proxies close silent connections, and the dashboard
+ * reconnects after 30 s of silence.
  */
 const SIGN_OF_LIFE_MS = 15_000;
 /** How often the viewer's session is checked, so that the updates stop after a logout elsewhere. */

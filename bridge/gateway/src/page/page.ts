@@ -1,6 +1,6 @@
 /**
- * Serves the dashboard: its files, its login, live updates, and the few API calls that it may make. The files are
- * public. Everything else needs a session, and a change must come from the dashboard's own origin.
+ * Serves the dashboard: its files, its login, live updates, and the few API calls that it may make. The files and the
+ * login are public. Everything else needs a session, and a change must come from the dashboard's own origin.
  */
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';

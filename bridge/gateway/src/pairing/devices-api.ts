@@ -38,8 +38,8 @@ export async function revokeDevice(parts: DevicesParts, encodedId: string): Prom
 }
 
 /**
- * Revokes a device: cancels its jobs, sends `bye`, and closes its connection with 4401. Other gateways do the same
- * within seconds. Returns false if the device is unknown.
+ * Revokes a device: ends its jobs' leases, sends `cancel` and `bye`, and closes its connection with 4401. Other
+ * gateways do the same within seconds. Returns false if the device is unknown.
  */
 export async function revoke({ store, clock, jobsInHand }: DevicesParts, id: string): Promise<boolean> {
   const isKnown = await store.devices.revoke(id, clock.now());

@@ -1,5 +1,5 @@
 /**
- * Creates invitations, and pairs the devices that redeem them. The pairing route is public, so it checks the rate
+ * Creates invitations, and pairs the devices that redeem them. The devices' route is public, so it checks the rate
  * limit, the fields, the host name, the clock and the signature before it queries the database.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';

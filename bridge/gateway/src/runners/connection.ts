@@ -20,8 +20,8 @@ import type { Speaker } from './silence.js';
 export type FromRunner = Inbound<'runnerToGateway'>;
 
 /**
- * The handlers that all connections share. `greet` handles the hello, and `hear` each later message. Both resolve when
- * the message has been processed, and `hear` returns undefined if it did that synchronously.
+ * The handlers that all connections share. `greet` handles the hello, and `hear` each later message. The next frame
+ * waits for the returned promise. `hear` returns undefined if the next frame need not wait.
  */
 export interface Listeners {
   readonly greet: (connection: Connection, hello: FromRunner, text: string) => Promise<void>;
@@ -370,7 +370,7 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
     if (this.#closedWith !== undefined && !this.#isHandling && this.lateEnds.length === 0) this.#over(this.#closedWith);
   }
 
-  /** Passes a frame to its handler. This is not `async`, so that the frame is not retained while the handler runs. */
+  /** Passes a frame to its handler. It is not `async`, so it keeps no reference to the frame while the handler runs. */
   #effectOf(text: Buffer | undefined): Promise<void> | undefined {
     if (text === undefined) return undefined;
     this.#handled += 1;

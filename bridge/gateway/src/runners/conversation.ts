@@ -55,7 +55,7 @@ interface ConversationParts extends Context {
 export class Conversation {
   constructor(private readonly parts: ConversationParts) {}
 
-  /** Handles one message. Returns undefined if it was handled synchronously, and otherwise a promise to await. */
+  /** Handles one message. Returns a promise if the connection's next message must wait, and otherwise undefined. */
   hear(connection: Connection, text: Buffer): Promise<void> | undefined {
     const inbound = readInbound(text, 'runnerToGateway');
     if (inbound.kind === 'ignored') return undefined;

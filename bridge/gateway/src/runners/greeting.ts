@@ -1,7 +1,7 @@
 /**
- * Performs the handshake: checks a hello's version, shape, credential and dial rate, and then sends the welcome. Each
- * refusal uses the specification's close code. The client gets a general reason, and the log gets the exact one. A
- * runner's new connection replaces its old one.
+ * Performs the handshake: checks a hello's version, shape, credential and dial rate, and then sends the welcome. A
+ * failed check uses the specification's close code. For a refused credential, the client gets a general reason and the
+ * log gets the exact one. A runner's new connection replaces its old one.
  */
 import {
   type Capabilities,

@@ -1,7 +1,7 @@
 /**
  * Authenticates senders, and carries out revocations. A replica caches a valid token for a few seconds, so that most
- * requests need no query, and polls the revocations once a second. During a database outage the cache expires, and then
- * no sender's token is accepted.
+ * requests need no query, and polls the revocations once a second. If the database cannot be read, the cache expires,
+ * and then no sender's token is accepted.
  */
 import { hashOfToken, SENDER_ID, senderIdOf } from '@reelhost/daemon/internal';
 import { isSameSecret } from '../auth/same-secret.js';

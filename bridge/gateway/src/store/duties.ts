@@ -4,7 +4,7 @@
 import { DAY_MS } from '../core/limits.js';
 import type { Database } from './database.js';
 
-/** The number of rows that one statement deletes. Larger batches would keep other writers waiting. */
+/** The maximum number of old jobs or sessions that one statement deletes. More would keep other writers waiting. */
 const PORTION = 250;
 
 export class DutyTable {

@@ -73,7 +73,7 @@ interface Waiting {
   readonly reject: (cause: unknown) => void;
 }
 
-/** Combines the writes of this tick into one. Otherwise each statement would cost a system call and wake the server. */
+/** Batches this tick's socket writes. Otherwise each statement would cost a system call and wake the server. */
 function inOnePiece(socket: Socket | undefined): void {
   socket?.cork();
   process.nextTick(() => socket?.uncork());

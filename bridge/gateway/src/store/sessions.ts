@@ -64,8 +64,8 @@ export class SessionTable {
   }
 
   /**
-   * Records that an op has ended, and may be repeated. Returns false if another op is running, or if this connection no
-   * longer holds the session.
+   * Records that an op has ended. Repeating this call is safe. Returns false if another op is running, or if this
+   * connection no longer holds the session.
    */
   async endOp(hold: Hold, sessionId: string, opId: string, now: number): Promise<boolean> {
     const [rows] = await this.database.run([

@@ -52,7 +52,7 @@ export class Store {
   }
 
   /**
-   * Creates or migrates the tables. `instance` must be new at each start of a gateway.
+   * Creates or migrates the tables. `instance` must be new at each start, unless the gateway runs alone.
    * @throws {DatabaseAway} or another error if the database cannot be used
    */
   static async open(database: Database, instance: string, slotsPerOrg: number, now: number): Promise<Store> {
