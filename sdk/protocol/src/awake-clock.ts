@@ -42,7 +42,8 @@ export class AwakeClock {
       const sleptBefore = this.#sleptMs;
       const check = (): void => {
         const leftMs = dueAt - this.now();
-        // The clock is consulted only after a sleep or a capped delay, so that a test can fake the timer alone.
+        // The clock can overrule the timer only after a sleep or a capped delay, so that a test can fake the timer
+        // alone.
         const isEarly = waitMs > MAX_TIMER_MS || this.#sleptMs > sleptBefore;
         if (isEarly && leftMs > 0) wait(leftMs);
         else run();

@@ -24,8 +24,8 @@ export interface JobView {
   readonly id: string;
   readonly task: string;
   /**
-   * The job's arguments. On `reelhost.1` connections only `status` includes them. On other connections they are null if
-   * the peer might not be able to read them.
+   * The job's arguments, or null if the peer might not be able to read them. On `reelhost.1` connections only `status`
+   * and the `inspect` of one job include them.
    */
   readonly args?: RawJson;
   readonly state: JobState;
@@ -51,7 +51,7 @@ export interface EndedJobs {
    * failed one.
    */
   readonly job_ids: readonly string[];
-  /** The sessions that have closed. The counts above do not include them. */
+  /** The first 1,024 sessions that have closed. The counts above do not include sessions. */
   readonly session_ids: readonly string[];
   /** How many of `done` were skipped. Absent before 0.5.0. */
   readonly skipped?: number | undefined;

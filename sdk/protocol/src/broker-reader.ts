@@ -78,7 +78,7 @@ function readDependency(value: JsonValue): DependencyView {
   };
 }
 
-/** The messages that a broker sends without a request. All other messages are replies. */
+/** The messages that a broker pushes without a request. All other messages are replies or errors. */
 export type Push = Extract<
   BrokerMessage,
   { type: 'execute' | 'cancel_execution' | 'ping' | 'job_settled' | 'job_progress' | 'registry_changed' | 'jobs_ended' }

@@ -61,7 +61,10 @@ export interface ExecutorPolicy extends TaskPolicy {
   readonly stop_ms?: number | undefined;
   /** Lowers `max_concurrency` of the executor's `hello`. */
   readonly max_concurrency?: number | undefined;
-  /** The executor is being stopped. It receives no job outside sessions, and its interruptions are not counted. */
+  /**
+   * The executor is being stopped, so its interruptions are not counted. It still receives the jobs of sessions, but of
+   * other jobs at most those that a running job waits for.
+   */
   readonly draining?: boolean | undefined;
   /** The idle time after which the executor goes on standby: the supervisor stops it until its next job. */
   readonly idle_stop_ms?: number | undefined;
@@ -86,7 +89,10 @@ export interface ExecutorPolicy extends TaskPolicy {
   readonly resident_id?: string | undefined;
   /** Identifies the current or next process of a resident executor. That process's hold ends when this id changes. */
   readonly start_id?: string | undefined;
-  /** For this long after a resident executor has loaded, its jobs overtake waiting work of equal priority. */
+  /**
+   * For this long after a resident executor has loaded, its jobs overtake waiting work of equal priority, except
+   * exclusive jobs.
+   */
   readonly turn_ms?: number | undefined;
 }
 

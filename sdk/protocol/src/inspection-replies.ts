@@ -181,8 +181,8 @@ const stats = object(
     /** Queued jobs that start even during a pause or a stop, for a running job. Absent if there are none. */
     needed_jobs: number,
     /**
-     * Like `needed_jobs`, but for `stop --drain`, which also starts the jobs that a script has submitted itself. Absent
-     * if there are none.
+     * Like `needed_jobs`, but for `stop --drain`, which also starts the jobs that a script has submitted itself and
+     * waits for. Absent if there are none.
      */
     needed_by_drain: number,
     /** How much of `journal.jobs` and `counters` is due to steps. */

@@ -69,7 +69,10 @@ export function attributesShowFault(attributes: object): boolean {
   return 'containerReason' in attributes;
 }
 
-/** Whether the error of a cancelled job says that it only ended because its parent's attempt did. */
+/**
+ * Whether the error of a cancelled job says that it is an interrupted step, whose work a later attempt may continue.
+ * That is so if its parent has stopped it, has timed out, or has ended its attempt without being cancelled.
+ */
 export function isInterruptedStep(
   error: { readonly type?: string; readonly details?: unknown } | null | undefined,
 ): boolean {

@@ -56,7 +56,7 @@ export const MAX_TASKS_PER_MESSAGE = 256;
 export const MAX_CONCURRENCY = 65_535;
 /** Requests of one connection that wait for their reply. */
 export const MAX_OUTSTANDING_REQUESTS = 64;
-/** The number of simultaneous connections to one socket that every broker accepts. */
+/** The number of simultaneous connections to one socket that a broker accepts at least, unless configured lower. */
 export const MAX_CONNECTIONS = 128;
 /** Bytes of a Unix socket path that every supported system accepts. */
 export const MAX_SOCKET_PATH_BYTES = 100;

@@ -1,7 +1,8 @@
 /**
- * Decides whether a socket, folder, lock file or configuration file can be trusted. It must belong to this user or to
- * root, and other users must not be able to write to it. Every process of a host checks this first.
- * docs/reference/local-protocol.md states the rule for other languages.
+ * Decides whether a folder, lock file or configuration file can be trusted. It must belong to this user or to root, and
+ * other users must not be able to write to it, unless it is a sticky folder. Every process of a host checks this first.
+ * socket-place.ts adapts the rule to sockets, which may be shared. docs/reference/local-protocol.md states the rule for
+ * other languages.
  */
 import { shellWord } from './shell-words.js';
 

@@ -29,7 +29,7 @@ export interface ReportedFacts {
   readonly outage?: ReportedOutage;
 }
 
-/** The combined length of an outage's `gateway` and `why`. The limit keeps a report within `MAX_PROGRESS_BYTES`. */
+/** The maximum combined length of an outage's `gateway` and `why`, which keeps a report within `MAX_PROGRESS_BYTES`. */
 const MAX_OUTAGE_CHARS = 512;
 /** The latest time that a `Date` can hold. */
 const MAX_AMOUNT = 8.64e15;

@@ -40,7 +40,7 @@ const AUTHORIZATION_DIGEST =
 const AUTHORIZATION = /\b((?:proxy-)?authorization\s*[:=]\s*)(?!\[redacted\])(?:[a-z][\w-]*\s+)?[^\s"'\\,;]+/gi;
 const SCHEME = /\b(bearer|basic)(\s+)(?=[\w.+/=~-]*\d)[\w.+/=~-]{8,}/gi;
 
-/** Returns the line with its secrets replaced by placeholders, or unchanged if it has none. */
+/** Returns the line without the secrets that this file recognises, or unchanged if it finds none. */
 export function redactLine(text: string): string {
   if (!SUSPICIOUS.test(text)) return text;
   const plain = text

@@ -51,7 +51,10 @@ export interface Hello extends Base<'hello'> {
   readonly within_job?: string;
   /** The wait of `within_job` has a time limit, so it never counts as part of a deadlock. */
   readonly timed_wait?: boolean;
-  /** The wait of `within_job` does not make a queued job start during a pause or a stop. */
+  /**
+   * The wait of `within_job` does not make a queued job start during a pause or a stop. The policy's `starts_own_jobs`
+   * makes an exception.
+   */
   readonly passive_wait?: boolean;
   /** The running job for which this client enqueues and retries jobs, even if it does not wait. Default: `within_job`. */
   readonly from_job?: string;

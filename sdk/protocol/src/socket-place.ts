@@ -29,7 +29,7 @@ export interface SocketPathHost {
 /** Where the socket is or will be. */
 export interface SocketPlace {
   readonly path: string;
-  /** True if the path was derived and not given, in which case the broker creates its folder (0700). */
+  /** Whether the broker creates the socket's folder (0700). False for a given path, and for `/run/tay`. */
   readonly automatic: boolean;
 }
 

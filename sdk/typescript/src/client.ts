@@ -275,7 +275,8 @@ export class BrokerClient implements ConnectionOwner {
    * - With `waitMs`, the reply waits for the executor to end the job.
    * - With `ifWaiting`, a broker from 0.3.0 on refuses to cancel a running job.
    * - With `undelivered`, a client with `withinJob` reports that it cannot pass on the output of a step of that job. A
-   * broker from 0.7.0 on then does not let that job's attempt succeed. `step` names such a step if it has no job.
+   * broker from 0.7.0 on then does not let that job's attempt succeed. `step` names such a step if it has no job. The
+   * attempt can then still succeed by requesting that step again.
    * @throws BrokerError `cancel_rejected` …
    */
   async cancel(

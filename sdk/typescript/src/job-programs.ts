@@ -10,9 +10,9 @@ import { hasCause } from './core/error-causes.js';
 import { TaskError } from './errors.js';
 
 /**
- * After this many refused calls of `run`, one is delayed, because a loop that retries every error would otherwise block
- * the event loop. The delayed call also fires the signal of an attempt that has a successor, so that a loop which
- * watches the signal ends.
+ * One in this many refused calls of `run` is delayed, because a loop that retries every error would otherwise block the
+ * event loop. The delayed call also fires the signal of an attempt that has a successor, so that a loop which watches
+ * the signal ends.
  */
 const REFUSALS_PER_PAUSE = 100;
 const REFUSAL_PAUSE_MS = 10;

@@ -42,7 +42,8 @@ export async function runWithProcess(executor: Executor, event: EventListener): 
   };
   // In a worker thread, `process.stdin` is an empty stream of its own.
   const isWatched = process.getBuiltinModule('node:worker_threads').isMainThread && (isHandedOver || isPipe(0));
-  // Keep the descriptor outside `up`, where the program may read its standard input, and if a read has already begun.
+  // Hand over only under `up`, because elsewhere the program may read its standard input. A read that has already begun
+  // needs the descriptor too.
   if (isWatched && hostSettings().name !== undefined && process.stdin.readableFlowing === null) handOverStdin();
   process.on('SIGTERM', stop).on('SIGINT', stop);
   // Ignore SIGHUP under `up`, where there is no terminal to lose. systemd sends it along with SIGTERM, and it would

@@ -186,7 +186,7 @@ export class Run {
   abort(cause: AbortCause): void {
     if (this.#cause !== undefined || this.#ended) return;
     if (!this.#isDecided && cause !== 'not_wanted') this.#decide();
-    // These causes do not end the programs of a handler that has succeeded, because they may be meant to keep running.
+    // The programs of a handler that has succeeded may be meant to keep running, so these causes do not end them.
     if (this.#hasSucceeded() && (cause === 'timeout' || cause === 'not_wanted')) return;
     this.#cause = cause;
     const [code, message] = REASONS[cause];

@@ -90,8 +90,8 @@ export class Workspace {
   }
 
   /**
-   * Inspects the entry at a path. It accepts a missing file, but refuses a link or a special file. @throws TaskError
-   * `invalid_path`
+   * Inspects the entry at a path. It accepts a missing file, but refuses a link or a special file.
+   * @throws TaskError `invalid_path`
    */
   async resolve(path: unknown): Promise<WorkspaceEntry> {
     const parts = this.#parts(path);

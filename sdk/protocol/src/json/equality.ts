@@ -1,6 +1,6 @@
 /**
- * Compares the values of two JSON texts, ignoring key order, whitespace and escapes. Integers are compared exactly. 1
- * and 1.0 differ, as they do for Tay.
+ * Compares the values of two JSON texts, ignoring key order, whitespace and the spelling of strings and floats.
+ * Integers are compared exactly. 1 and 1.0 differ, as they do for Tay.
  */
 
 /**

@@ -6,8 +6,8 @@ import { RawJson } from '@reelhost/protocol';
 import { isWellFormed, toWellFormed } from './unicode.js';
 
 /**
- * The deepest nesting that is checked. Deeper values exceed the protocol's limits anyway. The limit also ends the walk
- * of a value that contains itself.
+ * Deeper nesting than this is refused, as it exceeds the protocol's limits anyway. The limit also ends the walk of a
+ * value that contains itself.
  */
 const MAX_LEVELS = 40;
 const PLAIN_KEY = /^[A-Za-z_$][\w$]*$/;

@@ -15,8 +15,8 @@ export type LinkPhase = 'idle' | 'dialing' | 'greeting' | 'preparing' | 'up' | '
 export interface LinkState {
   readonly phase: LinkPhase;
   /**
-   * The number of failed dials since the last good connection. A connection is good once it has lasted as long as the
-   * longest backoff, or once the broker has accepted a report on it.
+   * The number of failed dials and lost connections since a connection was last good. A connection is good once it has
+   * lasted as long as the longest backoff, or once the broker has accepted a report on it.
    */
   readonly attempts: number;
 }
