@@ -215,7 +215,7 @@ test('a small batch is flushed synchronously if the disk is fast', async () => {
   await peer.close();
 });
 
-test('a stop waits for the batch that is being flushed and for the next one', async () => {
+test('a stop waits for the batch that is being flushed, and sends its reply', async () => {
   const peer = await RawPeer.client(socket);
   const first = peer.request('enqueue', job(1));
   await disk.asked(1);

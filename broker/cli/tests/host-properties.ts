@@ -3,7 +3,7 @@
  *
  * 1. Every stop ends, also if the policy cannot be written or the broker is gone. Only its jobs may wait for a full disk.
  * 2. No job that the stop or the reload waits for is interrupted.
- * 3. A reload does not stop a component whose process would be the same.
+ * 3. A component is stopped only by a stop, a restart, a reload that changes or removes its process, or lack of work.
  * 4. A successor starts only after its predecessor has exited, and after the broker has withdrawn the predecessor's tasks.
  * 5. No resident process runs without a hold, and no hold ends before its process.
  * 6. Once the policy of a stop is in force, no job starts, except one that a running job waits for.

@@ -186,7 +186,7 @@ test('args are measured in bytes, not in characters', () => {
   expect(bench.request(plain, 'enqueue', { task: 't', args })).toMatchObject({ error: { code: 'capacity' } });
 });
 
-test('reopening a session creates its missing directory, and a session without one takes no job', () => {
+test('a session whose directory cannot be created takes no job, and reopening creates a missing directory', () => {
   const bench = new CoreBench();
   let client = bench.client();
   const open = () => bench.request(client, 'open_session', { session_id: 's1', task: 't' }).type;

@@ -189,7 +189,7 @@ it("reports a passive wait as endless if the awaited job needs the waiter's slot
   expect(data.waiting.endless).toContain('all slots');
 });
 
-it.each([false, true])('lists the jobs that wait for a queued job or for the resume; timed: %s', (timed_wait) => {
+it.each([false, true])('lists the jobs that need the queue or a resume, even indirectly; timed: %s', (timed_wait) => {
   const h = new SharedHost();
   for (const task of ['script', 'other', 'work']) h.executor(task, { max_concurrency: 1 });
   const [script, other, , queued, own] = ['script', 'other', 'work', 'work', 'script'].map((task) => h.submit(task));

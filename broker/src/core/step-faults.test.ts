@@ -212,7 +212,7 @@ describe('the end of an attempt', () => {
     expect(h.started()).toEqual([script]);
   });
 
-  it('cancels the steps that have outlived their attempt in a journal of 0.5.0', () => {
+  it('that left a step unfinished in a journal of 0.5.0 has that step cancelled at the next start', () => {
     const { h, script } = running();
     const inner = step(h, script, 'a', {}, 'unserved');
     h.journal.database.exec("UPDATE steps SET asked_in = 'an earlier attempt'");

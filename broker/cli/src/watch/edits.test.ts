@@ -110,7 +110,7 @@ describe('a task that edits its files', () => {
     expect(await watch(save, DONE, { overwrites: true })).toEqual({ jobs: 'b', warned: 'b' });
   });
 
-  it('stops being repeated if it fails too, and runs once more with --retry', async () => {
+  it('is not repeated for ever if it fails either, and runs once more with --retry', async () => {
     expect(await watch(save, FAILED)).toEqual({ jobs: 'aa', warned: 'a' });
     expect(await watch(save, DONE, { retry: true })).toEqual({ jobs: 'a', warned: 'a' });
   });

@@ -101,7 +101,7 @@ test('the longest names get backups, which do not replace each other', async () 
   expect(await backUp()).not.toContain('.report.~2~');
 });
 
-test("two concurrent backups are both complete, and their files carry the backup's number", async () => {
+test("two concurrent runs leave only complete backups, whose files carry the backup's number", async () => {
   write('report/page', 'old');
   const backups = (await Promise.all([1, 2].map(() => backUpResults(at('report'))))).flat();
   write('report/page', 'new');

@@ -111,7 +111,7 @@ describe("at ReelBolt's gateway", () => {
     expect(rig.of('fail')).toMatchObject([{ payload: { class: 'runner', code: 'shutting_down' } }]);
   });
 
-  it('a session is handed back only 5 s after the host has accepted its newest session', () => {
+  it("a session is handed back only when the engine's cached choice of this host has expired, after 5 s", () => {
     const rig = desktop().held({ jobType }).running('op-1', 'exec').advance(60_000).held({ jobType, jobId: NEXT });
     rig
       .advance(1_000)

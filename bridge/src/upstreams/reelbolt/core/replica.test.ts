@@ -60,7 +60,7 @@ it('a hello without an answer leaves the job on the old connection', () => {
 it.each([
   ['the same', {}, 2],
   ['another', OTHER, 1],
-])('close is answered on the right connection once the host is available at %s replica', (_, replica, generation) => {
+])('close is answered at the replica that sent it, once %s replica has sent a welcome', (_, replica, generation) => {
   const rig = closing().advance(1_000);
   expect(answers(rig, 'c')).toEqual([]);
   expect(answers(rig.welcome(HELD, replica), 'c')).toEqual([generation]);
