@@ -16,7 +16,7 @@ export class Refused extends Error {
   }
 }
 
-/** Sends a change. @throws {Refused} */
+/** Sends a request that changes something at the gateway. @throws {Refused} */
 export async function change(method: 'POST' | 'PUT' | 'DELETE', path: string, body?: object): Promise<void> {
   await call(path, { method, ...(body === undefined ? {} : { body: JSON.stringify(body) }) });
 }
@@ -49,7 +49,7 @@ const AGAIN_MS = 2_000;
 /** After this much silence the connection counts as lost, because a healthy gateway sends an event every 15 s. */
 const SILENT_MS = 30_000;
 
-/** Follows the fleet until the returned function is called. */
+/** Subscribes to the fleet's live updates, and returns a function that ends the subscription. */
 export function follow(find: string, most: number, { news, lost, loggedOut }: Listener): () => void {
   let source: EventSource | undefined;
   let timer: ReturnType<typeof setTimeout> | undefined;

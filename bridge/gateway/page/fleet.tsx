@@ -49,7 +49,8 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
   }, [find, isLong]);
 
   const { counts, machines, work, failures, trouble } = seen;
-  // During an upgrade, the events may come from a replica that has no rows for tasks.
+  // Fall back to `queue`, because during an upgrade the events may come from an older replica that sends no
+  // `taskQueue`.
   const queue = seen.taskQueue ?? seen.queue;
   const at = now + skew;
   return (

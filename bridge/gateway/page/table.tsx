@@ -15,7 +15,9 @@ export function List<T>({
   title: string;
   part: Part<T>;
   empty: string;
-  /** Names of the columns, with their widths. They are fixed, so that nothing jumps when the rows change. */
+  /**
+   * The name and width of each column. The widths are fixed, so that the layout does not shift when the rows change.
+   */
   heads: Readonly<Record<string, string>>;
   row: (one: T) => ComponentChildren;
   /** Puts rows under headings. */

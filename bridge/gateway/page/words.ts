@@ -70,7 +70,10 @@ export function reasonOf({ error, waiting, cancel }: JobSummary): string {
   return waiting?.message ?? (cancel?.why === 'cancelled' ? '' : (cancel?.why ?? ''));
 }
 
-/** What to do after a failure. An exit code counts as the input's fault, but a quarantine for the task points to the runner. */
+/**
+ * Returns advice on what to do after a failure. If the runner is quarantined for the job's task, the advice is to check
+ * that runner, even if the failure was attributed to the input.
+ */
 export function advice({ reason, machine, task, taskQuarantine }: Failure): string {
   const lost = `${machine ?? 'The runner'} became unreachable during the job.`;
   if (taskQuarantine != null) {

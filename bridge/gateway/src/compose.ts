@@ -23,10 +23,14 @@ import { Availability } from './store/availability.js';
 import { SparedDatabase } from './store/spared.js';
 import { Store } from './store/store.js';
 
-/** For `gateway.ts` only. No component sees this type. */
+/** All components of a gateway. Only `gateway.ts` should use this type; a component declares just what it needs. */
 export type Components = Readonly<Awaited<ReturnType<typeof compose>>>;
 
-/** Opens the store. `publicUrl` is called only once the port is known. @throws if the database cannot be used */
+/**
+ * Opens the database tables and creates the gateway's components. `publicUrl` is not called before the gateway's port
+ * is known.
+ * @throws if the database cannot be used
+ */
 export async function compose(options: GatewayOptions, publicUrl: () => string) {
   const clock = new GatewayClock(options.clock ?? systemClock);
   const limits = { ...DEFAULT_LIMITS, ...options.limits };

@@ -1,5 +1,6 @@
 /**
- * Defines the dependencies that nearly every component needs. Each declares its others, and `compose.ts` passes them.
+ * Defines the dependencies that nearly every component needs. A component declares any further dependencies itself, and
+ * `compose.ts` passes them in.
  */
 import type { EventLog } from '@reelhost/daemon/bounded-log';
 import type { GatewayClock } from './clock.js';

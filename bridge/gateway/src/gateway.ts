@@ -170,7 +170,11 @@ export class Gateway {
     return `${this.publicUrl}/#${await linkKey(this.parts)}`;
   }
 
-  /** Serves new connections with another certificate. New invitations pin its CA. @throws if it is unusable */
+  /**
+   * Serves new connections with another certificate. If a private CA signed it, new invitations carry that CA's
+   * fingerprint.
+   * @throws if the certificate is unusable
+   */
   useCertificate(pair: NonNullable<GatewayOptions['tls']>): void {
     const fingerprint = privateAuthorityIn(pair.cert) ?? '';
     this.#front.useCertificate(pair);
@@ -231,7 +235,7 @@ export class Gateway {
       }
       if (leaving.length > 0) await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
-    // The runners answer the close frame, which ends their sockets.
+    // Wait up to two seconds for the runners to answer the close frame, which closes their sockets.
     for (let waits = 0; this.#connections.size > 0 && waits < 100; waits += 1) {
       await new Promise((resolve) => setTimeout(resolve, 20));
     }

@@ -179,7 +179,7 @@ async function openDatabase({ stateDir, database, databaseSchema }: Flags): Prom
 async function checkedBucket(url: string, flags: Flags, log: EventLog): Promise<FileStore> {
   const options = bucketOptions(url, process.env, flags.bucketCredentialsFile);
   await openBucket({ ...options, timeoutMs: BUCKET_CHECK_MS })
-    // A policy may allow only the prefixes that the clients use.
+    // List a prefix that engine clients use, because the bucket's access policy may forbid all others.
     .list('runner-staging/')
     .catch((error: Error) => {
       if (error instanceof BucketRefused || error instanceof BucketMisconfigured) throw error;
@@ -202,8 +202,8 @@ function ownAddresses(host: string): string[] {
 }
 
 /**
- * The certificate that the flags ask for. The gateways of one database share the key of their authority, so computers
- * that trust one trust all.
+ * Returns the TLS certificate that the flags select, if any. With `--tls-own`, all gateways of one database use the
+ * same CA key, so a computer that trusts one of them trusts them all.
  */
 async function certificateOf(
   { stateDir, tlsCert, tlsKey, tlsOwn }: Flags,

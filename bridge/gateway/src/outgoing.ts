@@ -6,13 +6,17 @@ import { USER_AGENT } from '@reelhost/daemon/internal';
 import { type RoutedInit, sendDirectly, send as sendRouted } from '@reelhost/daemon/internal/http-client';
 
 /**
- * These limits match those of `fetch`. Without them, an op would wait for minutes for a replica whose machine is gone.
+ * The timeouts of connections to other replicas, which match those of `fetch`. Without them, a forwarded op would wait
+ * for minutes if the other replica's machine is down.
  */
 const CONNECT_WITHIN_MS = 10_000;
 const KEEP_IDLE_MS = 4_000;
 const TCP_KEEPALIVE_MS = 60_000;
 
-/** Connects to replicas, and trusts `ca` besides the usual roots. `fetch` accepts a CA only when the process starts. */
+/**
+ * An HTTPS agent for other replicas, which trusts `ca` besides the default root certificates. `fetch` cannot do this,
+ * because it accepts an extra CA only when the process starts.
+ */
 export class ReplicaAgent extends Agent {
   constructor(ca: string) {
     const secureContext = createSecureContext(trusting(ca));
@@ -32,7 +36,7 @@ export function send(url: string | URL, init: RequestInit, agent?: ReplicaAgent)
   return sendDirectly(String(url), init, USER_AGENT['user-agent'], agent);
 }
 
-/** Sends a request to a bucket, by the same route as the engine client's transfers. */
+/** Sends a request to a bucket, with the same proxy rules as an engine client's file transfers. */
 export function sendToStore(url: URL, init: RoutedInit): Promise<Response> {
   return sendRouted(url.href, init, USER_AGENT['user-agent']);
 }

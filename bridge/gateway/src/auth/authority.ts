@@ -22,7 +22,7 @@ import { DAY_MS } from '../core/limits.js';
 /** A certificate and its private key as PEM texts. */
 export type Certificate = { readonly cert: string; readonly key: string };
 
-/** An authority. Pass `caPem` to each client that should trust it. */
+/** A certificate authority. Pass `caPem` to each client that should trust it. */
 export type Authority = {
   readonly caPem: string;
   /** A server certificate for host names and IP addresses. By default it is valid as long as the authority. */
@@ -44,7 +44,7 @@ function extension(extnID: string, critical: boolean, value: object): x509.Exten
 }
 
 function alternativeNames(hosts: readonly string[]): x509.Extension {
-  // The encoder reads IPv6 only in hexadecimal groups, without a zone.
+  // Normalize IPv6 addresses, because the ASN.1 encoder accepts only hexadecimal groups, without a `%zone` suffix.
   const plain = (ip: string): string =>
     isIP(ip) === 4 ? ip : new URL(`http://[${ip.split('%')[0]}]`).hostname.slice(1, -1);
   const names = hosts.map(
@@ -53,7 +53,10 @@ function alternativeNames(hosts: readonly string[]): x509.Extension {
   return extension(x509.id_ce_subjectAltName, false, new x509.SubjectAlternativeName(names));
 }
 
-/** The first 160 bits of the key's SHA-256. Clients compare it with that of a saved CA, so it must not change. */
+/**
+ * Returns a key's identifier, which is the first 160 bits of its SHA-256. The formula must not change, because clients
+ * compare the identifier with the one in the CA certificate that they have saved.
+ */
 function identifierOf(publicKey: KeyObject): Uint8Array {
   const spki = publicKey.export({ format: 'der', type: 'spki' });
   return Uint8Array.from(createHash('sha256').update(spki).digest().subarray(0, 20));

@@ -49,7 +49,8 @@ export function followCertificate(
 
 function validate(pair: CertificatePair): X509Certificate {
   const certificate = new X509Certificate(pair.cert);
-  // A secure context accepts a key of another type than the certificate's, and then fails each handshake.
+  // Check that the key matches the certificate. `createSecureContext` accepts a key of a different type, and every
+  // handshake would then fail.
   if (!certificate.checkPrivateKey(createPrivateKey(pair.key))) throw new Error('--tls-key does not match --tls-cert');
   createSecureContext(pair);
   return certificate;

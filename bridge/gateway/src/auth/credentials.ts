@@ -1,7 +1,8 @@
 /**
- * Checks the credential of a hello (Connection handshake and authentication). The order matters: first an unknown or
- * revoked device, then the clock, then the signature. Only a good signature uses up its nonce, so an unauthenticated
- * client cannot use up the nonces of others. The log gets the exact reason; the peer gets only the close code.
+ * Checks the credential of a hello (specification: Connection handshake and authentication). The order matters: first
+ * an unknown or revoked device, then the clock, then the signature. Only a good signature uses up its nonce, so an
+ * unauthenticated client cannot use up the nonces of others. The log gets the exact reason; the peer gets only the
+ * close code.
  */
 import { createPublicKey, verify } from 'node:crypto';
 import { Point } from '@noble/ed25519';
@@ -18,7 +19,7 @@ export type Verdict =
   | { readonly ok: true; readonly identity: RunnerIdentity }
   | { readonly ok: false; readonly code: 4401 | 4403; readonly why: string };
 
-/** The inputs of the check. `host` is the hostname that the runner dialled. */
+/** The inputs of {@link checkCredential}. `host` is the hostname that the runner dialled. */
 export interface Dialled {
   readonly now: number;
   readonly host: string;
@@ -70,11 +71,11 @@ async function checkDevice(auth: Auth & { kind: 'device' }, links: Devices, dial
   return { ok: true, identity: { key: `device:${deviceId}`, runnerId: deviceId, kind: 'Desktop', orgId } };
 }
 
-/** Checks an Ed25519 signature. `publicKey` as {@link publicKeyOf} returns it, `sig` in base64url. */
+/** Checks an Ed25519 signature. `sig` is base64url, and `publicKey` has the form that {@link publicKeyOf} returns. */
 export function isSigned(text: string, sig: string, publicKey: string): boolean {
   try {
     const raw = Buffer.from(publicKey, 'base64url');
-    // Check the key here too, because an earlier release may have stored a weak one.
+    // Validate the key at every use, because an earlier release may have stored a weak key.
     if (!isSoundKey(raw)) return false;
     const key = Buffer.concat([SPKI_HEAD, raw]);
     const spki = createPublicKey({ key, format: 'der', type: 'spki' });

@@ -1,7 +1,7 @@
 /**
- * Signs and verifies job tokens, which are HS256 JWTs with {jobId, sessionId?, epoch, orgId, exp} (Job token). Only the
- * gateways of one database have the key. A token is a secret: the gateway sends it in an assign, but never writes it to
- * the database or the log.
+ * Signs and verifies job tokens, which are HS256 JWTs with {jobId, sessionId?, epoch, orgId, exp} (specification: Job
+ * token). Only the gateways of one database have the key. A token is a secret: the gateway sends it in an assign, but
+ * never writes it to the database or the log.
  */
 import { createHmac, timingSafeEqual, webcrypto } from 'node:crypto';
 import { compactVerify, decodeJwt, SignJWT } from 'jose';
@@ -83,8 +83,8 @@ export class JobTokens {
 }
 
 /**
- * Returns why a token's claims do not match, if they do not. Verify the signature first, because their shape is
- * trusted.
+ * Returns why a token is expired or is for another job or epoch, or undefined if it is valid. The caller must verify
+ * the signature first, because this function does not validate the types of the claims.
  */
 function flawOfClaims(token: string, { jobId, epoch, now }: Wanted): string | undefined {
   const claims = decodeJwt<TokenClaims>(token);

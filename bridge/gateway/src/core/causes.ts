@@ -37,7 +37,7 @@ const FAULTS: ReadonlyMap<string, string> = new Map([
   ['update_required', 'update required'],
 ]);
 
-/** The operator's pause comes first, because only the operator can end it. */
+/** Lists why a runner takes no work. The operator's pause comes first, because only the operator can end it. */
 export function causesOf(pausedAt: string | null, drain: Drain | null): Cause[] {
   const causes: Cause[] = [];
   if (pausedAt !== null) {

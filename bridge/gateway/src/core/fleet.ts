@@ -6,7 +6,7 @@ import type { Cause } from './causes.js';
 import type { Quarantine } from './quarantine.js';
 import type { Candidate } from './waiting.js';
 
-/** Waiting and held jobs of one type. */
+/** Counts the jobs of one type that are queued (`waiting`) or assigned to a runner (`held`). */
 export interface QueueRow {
   readonly jobType: string;
   readonly target: string;
@@ -22,7 +22,10 @@ export interface QueueRow {
   readonly unservedWhy: string | null;
 }
 
-/** Waiting and held jobs of one task. If `task` is null, the row counts the jobs of one type that run no task. */
+/**
+ * Counts the queued and assigned jobs of one task. If `task` is null, the row counts the jobs of one type that run no
+ * task.
+ */
 export interface TaskQueueRow extends QueueRow {
   readonly task?: string | null;
 }
@@ -66,7 +69,7 @@ export interface Machine {
   readonly version: string | null;
   /** Whether the runner gets no work because its version is below the gateway's minimum. */
   readonly isOutdated: boolean;
-  /** The runner's quarantine, or null. It stays set during the trial that follows the quarantine. */
+  /** The runner's quarantine, or null. It stays set afterwards, while the runner gets one trial job at a time. */
   readonly quarantine: Quarantine<string> | null;
   /** The tasks that the runner offers, or offered when it was last connected. */
   readonly tasks: readonly OfferedTask[];
@@ -117,7 +120,7 @@ export interface Failure {
   readonly reason: 'input' | 'runner' | 'platform';
   readonly code: string;
   readonly message: string;
-  /** The quarantine that the machine has at present for the job's task, or null. */
+  /** The runner's current quarantine for the job's task, or null. */
   readonly taskQuarantine?: Quarantine<string> | null;
 }
 

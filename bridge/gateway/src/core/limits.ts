@@ -11,7 +11,9 @@ import {
 export interface GatewayLimits {
   /** A connection without a hello is closed after this time. */
   readonly helloWithinMs: number;
-  /** The duration of a lease. A claim and each valid entry in a heartbeat restart it. */
+  /**
+   * The duration of a lease. It starts when the job is assigned, and restarts at each heartbeat that renews the lease.
+   */
   readonly leaseMs: number;
   /** An assign without an answer counts as rejected after this time. */
   readonly acceptWithinMs: number;
@@ -35,7 +37,7 @@ export interface GatewayLimits {
   readonly maxAttempts: number;
   /** The maximum number of concurrent CloudPool jobs of an organisation that has no limit of its own. */
   readonly cloudPoolSlotsPerOrg: number;
-  /** The spare slots that the scaling signal adds to the number of queued and running jobs. */
+  /** The number of spare slots that the autoscaling figures add to the number of queued and running jobs. */
   readonly scalingBuffer: number;
   /** The minimum runner version, which `welcome` announces. An older runner gets no work. */
   readonly minAgentVersion: string | undefined;
@@ -75,7 +77,10 @@ export interface GatewayLimits {
   readonly keepJobsMs: number;
   /** A runner is quarantined when this many different pieces of work fail in a row through its fault. */
   readonly quarantineAfter: number;
-  /** The duration of the first quarantine. Each failed trial doubles it, up to `longestQuarantineMs`. */
+  /**
+   * The duration of a runner's first quarantine. It doubles each time the runner fails again after a quarantine, up to
+   * `longestQuarantineMs`.
+   */
   readonly quarantineMs: number;
   readonly longestQuarantineMs: number;
 }

@@ -1,6 +1,7 @@
 /**
- * Decides which gateway serves an op (Session ops). The database names the gateway to which the session's runner last
- * connected. An op waits for a disconnected runner until the lease expires, because the runner may come back.
+ * Decides which gateway serves an op (specification: Session ops). The database names the gateway to which the
+ * session's runner last connected. An op waits for a disconnected runner until the lease expires, because the runner
+ * may come back.
  */
 import { isTerminal, type JobState } from './transitions.js';
 

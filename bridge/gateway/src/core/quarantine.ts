@@ -7,18 +7,26 @@
 import type { GatewayLimits } from './limits.js';
 
 export interface Strike {
-  /** The execution and step. All attempts at one piece of work share it. */
+  /**
+   * Identifies the failed work by its execution id and step id, so all attempts at the same work have the same value.
+   */
   readonly workId: string;
   readonly failedAt: number;
   readonly code: string;
   readonly message: string;
-  /** Whether the input may be the cause. Such a strike starts no quarantine, but counts as a failed trial. */
+  /**
+   * Whether the job's input may have caused the failure. Such a failure cannot start a runner's first quarantine, but
+   * it does start another one if it happens in the trial job after a quarantine.
+   */
   readonly isExcused?: boolean;
   /** When the failed job started. */
   readonly startedAt?: number | null;
 }
 
-/** The runner gets no job before `until`, then one at a time until one succeeds. The reason is the latest strike's. */
+/**
+ * A runner's quarantine. The runner gets no job before `until`, and then one trial job at a time until one succeeds.
+ * `code` and `message` describe its latest failure.
+ */
 export interface Quarantine<Time = number> {
   readonly since: Time;
   readonly until: Time;
@@ -41,12 +49,14 @@ export function quarantineOf(strikes: readonly Strike[], rules: Rules): Quaranti
   let until = 0;
   let crashedAt = Number.NEGATIVE_INFINITY;
   for (const { workId, failedAt, code, message, isExcused, startedAt } of strikes) {
-    // Count an executor's crash once, because it ends all running jobs, whichever of them caused it.
+    // Count an executor's crash only once. It fails all of the executor's running jobs, although one may have caused
+    // it.
     const isSameCrash = code === CRASH && (startedAt ?? failedAt) < crashedAt;
     if (code === CRASH && !isSameCrash) crashedAt = failedAt;
     if (isExcused !== true && !isSameCrash) works.add(workId);
     if (works.size < rules.quarantineAfter) continue;
-    // Jobs that were running already fail too. Only a failed trial extends the quarantine.
+    // Extend the quarantine only for a failure after its end time. An earlier failure comes from a job that was already
+    // running when the quarantine began.
     if (failedAt >= until) {
       until = failedAt + Math.min(nextMs, rules.longestQuarantineMs);
       nextMs *= 2;

@@ -1,6 +1,7 @@
 /**
- * Decides which runner gets which job (Routing and targets; Capabilities, rules). A runner with a free slot gets only
- * jobs of its target and organisation whose `requires` it meets. The highest priority goes first, then the oldest job.
+ * Decides which runner gets which job (specification: Routing and targets; Capabilities, rules). A runner with a free
+ * slot gets only jobs of its target and organisation whose `requires` it meets. The highest priority goes first, then
+ * the oldest job.
  *
  * A lane holds the waiting jobs that have the same target, organisation, job type, requirements and avoided runners. A
  * runner matches a lane as a whole, so a claim never has to skip over jobs that no runner of this gateway can take.
@@ -29,7 +30,10 @@ export interface Lane {
   readonly jobType: string;
   readonly runtimeImageDigest: string | null;
   readonly fontsetVersion: string | null;
-  /** Absent if no runner is avoided or slow, and the jobs require at most the image digest and the font set. */
+  /**
+   * The lane's further routing conditions. Absent if no runner is avoided or slow, and the jobs require nothing besides
+   * the image digest and the font set.
+   */
   readonly needs?: {
     readonly requires: Requirements;
     readonly avoidRunners: readonly string[];
@@ -107,7 +111,7 @@ export function runnerIdOf(runnerKey: string): string {
   return runnerKey.replace(/^(?:device|pool):/, '');
 }
 
-/** Sorts waiting jobs in the order of their claims. */
+/** Compares waiting jobs in the order in which they are assigned: highest priority first, then oldest first. */
 export function queueOrder(a: Pick<WaitingJob, 'priority' | 'seq'>, b: Pick<WaitingJob, 'priority' | 'seq'>): number {
   return b.priority - a.priority || a.seq - b.seq;
 }

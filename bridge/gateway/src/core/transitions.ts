@@ -1,7 +1,7 @@
 /**
- * Defines a job's states and the events that change them (Job lifecycle, leases and fencing). Every SQL statement that
- * changes a job's state is generated from this table, so none can allow what the table forbids. An event without an
- * entry changes nothing.
+ * Defines a job's states and the events that change them (specification: Job lifecycle, leases and fencing). Every SQL
+ * statement that changes a job's state is generated from this table, so none can allow what the table forbids. An event
+ * without an entry changes nothing.
  *
  * A job that its engine client reports as failed stops like a cancelled one, but ends as Failed.
  */

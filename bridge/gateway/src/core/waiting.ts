@@ -30,7 +30,7 @@ export interface Candidate {
 export interface Waiting {
   readonly reason: 'busy' | 'unavailable' | 'avoided' | 'unmet' | 'no_runner';
   readonly message: string;
-  /** What the closest runner lacks. */
+  /** The requirements that no runner meets or, if there are none, those that the best match lacks. May be null. */
   readonly unmet: string | null;
   /** The number of runners that could take the job. */
   readonly runners: number;
@@ -45,7 +45,8 @@ export interface Waiting {
 }
 
 /**
- * The gateway does not know why a runner with a free slot rejects a job, so the message names the long-lasting cause.
+ * The message for a job that waits although a matching runner has a free slot. The gateway does not know why a runner
+ * rejects a job, so the message gives a long-lasting cause as an example.
  */
 const HAS_FREE_SLOT =
   'a matching runner has a free slot; a host may decline a job, as it does for 2 minutes after its owner cancels it';

@@ -65,7 +65,7 @@ function readCredentials(file: string): BucketCredentials {
     const credentials = credentialsOf(AccessKeyId, SecretAccessKey, SessionToken);
     if (credentials !== undefined) return credentials;
   } catch {
-    // The parser's message would quote the secret.
+    // Discard the JSON parser's error, because its message could quote the secret key.
   }
   throw new Error(
     `${file} must be JSON with AccessKeyId and SecretAccessKey, as "aws configure export-credentials" prints it`,

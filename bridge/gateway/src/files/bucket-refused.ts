@@ -1,9 +1,9 @@
 import { FileError } from './file-store.js';
 
 /**
- * Defines the error for a request that the bucket would refuse again. Its code is `store_failed`, which programs that
- * call `openBucket` expect, so an engine client recognizes it by `isLasting`. Only the gateway's API reports it as
- * `store_refused`, because clients wait and retry after a 502.
+ * The error for a request that the bucket would refuse again, so that a retry is useless. `isLasting` marks this case.
+ * The code stays `store_failed`, which programs that call `openBucket` expect. The gateway's API reports the error as
+ * `store_refused` instead, because its clients would retry after the 502 of `store_failed`.
  */
 export class BucketRefused extends FileError {
   readonly isLasting = true;

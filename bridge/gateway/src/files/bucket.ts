@@ -14,13 +14,20 @@ import { checkKey, FileError, type FileStore, keyPath, type StoredFile, URL_LIFE
 export { type BucketOptions, bucketOptions } from './bucket-options.js';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
-/** A copy of 5 GiB takes minutes, and Amazon may cancel one whose caller leaves. */
+/**
+ * Multiplies the request timeout for a copy. Copying 5 GiB takes minutes, and Amazon S3 may cancel a copy if the client
+ * disconnects.
+ */
 const COPY_TIMEOUT_FACTOR = 20;
 const RETRY_PAUSES_MS = [500, 2_000, 5_000];
-/** Deletes run in parallel, because work with an `executionId` ends by removing one object for each of its ops. */
+/**
+ * The number of deletes that run in parallel. An engine client removes many objects at once when work with an
+ * `executionId` ends: one for each op.
+ */
 const DELETES_AT_ONCE = 20;
 /**
- * The maximum number of empty pages in a row, which stops an endless listing. Each may stand for 1,000 deleted objects.
+ * The maximum number of empty pages in a row, so that a listing cannot go on for ever. The limit is high, because a
+ * store may send an empty page for every 1,000 deleted objects.
  */
 const MAX_EMPTY_PAGES = 1_000;
 const MAX_MESSAGE_CHARS = 300;
@@ -104,7 +111,7 @@ export function openBucket(options: BucketOptions): FileStore {
     try {
       const response = await sendToStore(signed.url, { method, headers: signed.headers, ...limit, redirect: 'manual' });
       const text = await response.text();
-      // A copy that fails late answers 200 with an error inside.
+      // Look for an error in every response body, because S3 reports a late failure of a copy with status 200.
       const code = text.includes('<Error>') ? /<Code>([\w.]+)</.exec(text)?.[1] : undefined;
       return { status: response.status, text, code: code ?? '' };
     } catch (cause) {
@@ -161,7 +168,8 @@ export function openBucket(options: BucketOptions): FileStore {
       await call('PUT', urlOf(to), { 'x-amz-copy-source': source });
       if (from === to) return;
       await remove([from]).catch((error: unknown) => {
-        // The copy is in place, and the bucket's expiry rule removes the source.
+        // Ignore a refusal to delete the source. The copy has succeeded, and the bucket's expiry rule removes the
+        // source later.
         if (!(error instanceof BucketRefused)) throw error;
       });
     },

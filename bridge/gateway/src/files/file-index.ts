@@ -24,7 +24,9 @@ export interface FileIndex {
   find(key: string): FileRow | undefined;
   /** Adds or replaces a file. Returns the name of the replaced blob, which the caller must delete. */
   put(row: FileRow, expiresAtMs: number, evictable?: Evictable): string | undefined;
-  /** Returns the replaced blob, or null if there is no file `from`. */
+  /**
+   * Changes a file's key. Returns the name of the blob that it replaces, if any, or null if no file has the key `from`.
+   */
   move(from: string, to: string, expiresAtMs: number): string | undefined | null;
   /** Removes the rows of these keys, and returns the names of their blobs, which the caller must delete. */
   remove(keys: readonly string[]): string[];
@@ -64,7 +66,8 @@ export function openFileIndex(folder: string): FileIndex {
   const drop = db.prepare<[string], string>('DELETE FROM files WHERE key = ? RETURNING blob').pluck();
   const rename = db.prepare('UPDATE files SET key = ?, expires_at = ?, evictable = NULL WHERE key = ?');
   const expire = db.prepare<[number], string>('DELETE FROM files WHERE expires_at < ? RETURNING blob').pluck();
-  // SQLite compares the bytes of UTF-8. No character sorts after U+10FFFF, so the range holds exactly the prefix.
+  // Select the keys with a prefix as the range from the prefix to the prefix plus U+10FFFF. This works because SQLite
+  // compares UTF-8 bytes, and no character sorts after U+10FFFF.
   const list = db.prepare<[string, string, string], StoredFile>(
     `SELECT key, bytes, sha256 FROM files WHERE key >= ? AND key < ? || char(1114111) AND key > ? ORDER BY key LIMIT ${PAGE_FILES}`,
   );
@@ -112,7 +115,7 @@ function migrate(db: Database.Database): void {
       sha256 TEXT NOT NULL, expires_at REAL NOT NULL) STRICT, WITHOUT ROWID;
     CREATE INDEX IF NOT EXISTS files_by_expiry ON files (expires_at);
     CREATE TABLE IF NOT EXISTS secrets (name TEXT PRIMARY KEY, value BLOB NOT NULL) STRICT;`);
-  // Version 0 exists with and without this column.
+  // Add the `org` column only if it is missing, because some databases of schema version 0 already have it.
   if (!has('org')) {
     db.exec(`ALTER TABLE files ADD COLUMN org TEXT NOT NULL DEFAULT '${ONLY_ORG}'`);
   }

@@ -38,7 +38,7 @@ export interface Usage {
 
 /** Files by key. Every call may fail with a {@link FileError}. */
 export interface FileStore {
-  /** Returns a bearer secret. Never log or store it. */
+  /** Returns a presigned URL. Never log or store it, because anyone who has the URL can use it. */
   presign(order: UrlOrder): Promise<string>;
   /** At most 1,000 files whose keys begin with `prefix`, in ordinal order, after the key `after`. Only the last page is empty. */
   list(prefix: string, after?: string): Promise<readonly StoredFile[]>;
@@ -50,7 +50,7 @@ export interface FileStore {
   usage?(): Promise<Usage>;
 }
 
-/** How long a URL works (Presigned URLs and object storage). */
+/** How long a URL works (specification: Presigned URLs and object storage). */
 export const URL_LIFE_SEC = { GET: 15 * 60, PUT: 30 * 60 } as const;
 
 /** The organisation that applies if a client names none. */

@@ -36,10 +36,12 @@ export interface LocalFiles extends FileStore {
 /** The default size limit of a PUT, which equals the output limit of a `video.compile` job. */
 const DEFAULT_MAX_BYTES = 4 * 1024 ** 3;
 const SWEEP_MS = 10 * 60_000;
-/** A blob without a row is an upload in progress, unless nothing was written for this long. */
+/**
+ * A blob that is not in the file index counts as an upload in progress, until it has not been written for this long.
+ */
 const ORPHAN_MS = 60 * 60_000;
 
-/** Opens or creates the folder. */
+/** Opens the built-in file store, and creates its folder if it is missing. */
 export function openLocalFiles(options: LocalFilesOptions): LocalFiles {
   const folder = join(options.stateDir, 'files');
   const blobs = join(folder, 'blobs');

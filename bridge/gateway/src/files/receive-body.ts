@@ -35,7 +35,7 @@ export async function receiveBody(
     for (let at = 0; at < chunk.length; ) at += (await file.write(chunk, at)).bytesWritten;
     done += chunk.length;
     if (done - flushedBytes >= FLUSH_EVERY_BYTES) {
-      // The kernel reports lost data only once, so the outcome of every flush counts.
+      // Await the previous flush, because the kernel reports a write error only once, and a later flush would succeed.
       await flush;
       flush = file.sync();
       flush.catch(() => undefined);

@@ -12,7 +12,7 @@ const BUFFER_BYTES = 512 * 1024;
 export async function sendBody(file: FileHandle, start: number, end: number, response: ServerResponse): Promise<void> {
   const buffer = Buffer.allocUnsafeSlow(Math.min(BUFFER_BYTES, end - start));
   let goOn = (): void => undefined;
-  // Node never reports the end of a write to a socket that is destroyed.
+  // Watch for the end of the response too, because Node never calls back a write to a destroyed socket.
   const sent = finished(response);
   sent.catch(() => goOn());
   for (let at = start; at < end && !response.destroyed; ) {

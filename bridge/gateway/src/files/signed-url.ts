@@ -73,7 +73,8 @@ function decoded(text: string): string | undefined {
 }
 
 /**
- * Signs a grant. The signed text is unambiguous, because a key cannot contain the line break before the organisation.
+ * Signs what a URL allows. The signed fields are separated by line breaks. A file's key cannot contain one, so it
+ * cannot be confused with the optional organisation id after it.
  */
 function signature(secret: Buffer, { method, key, expires, maxBytes, orgId, evictable }: Grant): string {
   const org = orgId === ONLY_ORG ? '' : `\n${orgId}`;

@@ -97,7 +97,8 @@ export class Transfers {
       try {
         rmSync(path, { force: true });
       } catch {
-        // A broken disk must not fail the stop. The sweep of a later gateway removes the blob.
+        // Ignore the error, so that a broken disk does not fail the shutdown. The periodic cleanup removes the blob
+        // after the next start.
       }
     }
   }
@@ -135,7 +136,7 @@ export class Transfers {
       const file = await open(path, 'wx', 0o600);
       const sha256 = await receiveBody(request, file, bytes, stalledAfterMs).finally(() => file.close());
       await flushFolder(this.blobs);
-      // A newer upload of this key has begun in the meantime. The newest one counts.
+      // Discard this upload if a newer upload of the same key has begun meanwhile.
       if (this.#uploads.get(key) !== upload) throw new FileError('bad_request', 'a newer upload replaced this one');
       const old = this.index.put({ key, blob, bytes, sha256, org: grant.orgId }, now() + life * 1_000, grant.evictable);
       this.#unlisted.delete(path);
@@ -258,7 +259,8 @@ function refuse(request: IncomingMessage, response: ServerResponse, error: unkno
     connection: 'close',
     ...(known.retryAfterSec !== undefined && { 'retry-after': String(known.retryAfterSec) }),
   });
-  // Delay `end`, at which Node closes the socket. With unread data that sends a reset, which can overtake the response.
+  // Call `response.end` only after the request has been read, because Node then closes the socket. Closing a socket
+  // with unread data sends a TCP reset, which may make the client lose the response.
   response.write(text);
   if (request.readableEnded) response.end();
   else request.once('end', () => response.end()).resume();

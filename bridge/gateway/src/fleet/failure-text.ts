@@ -13,7 +13,10 @@ export type OpAnswer = (RunnerMessage & { type: 'op.response' })['payload'];
 const MAX_NAME_LENGTH = 256;
 const MAX_MESSAGE_LENGTH = 1_000;
 const MAX_LOG_LENGTH = 4_096;
-/** Redaction reads more than is kept, so that no cut separates a secret from what identifies it. */
+/**
+ * How much of a text is scanned for secrets. This is more than is stored, because truncating first could cut off the
+ * part by which a secret is recognized.
+ */
 const MAX_READ_LENGTH = 65_536;
 /** Matches whole URLs, because even a URL's path can be secret. */
 const URLS = /[a-z][a-z0-9+.-]{0,20}:\\?\/\\?\/[^\s"'<>]*/gi;
@@ -47,7 +50,7 @@ export function redacted(text: string): string {
   return safeLine(text.replace(COLOURS, '').replace(URLS, '[url]')).replace(/\r\n?/g, '\n');
 }
 
-/** The failure class of the specification. */
+/** Maps a fault to one of the specification's failure classes, `input` or `runner`. */
 export function classOf(fault: Fault): 'input' | 'runner' {
   return fault === 'input' ? 'input' : 'runner';
 }

@@ -95,7 +95,7 @@ export class FleetWatch {
         signal: AbortSignal.timeout(ANSWER_WITHIN_MS),
       });
       const { runners = [] } = (await response.json()) as { runners?: RunnerView[] };
-      // A gateway of an earlier version does not list the jobs.
+      // Skip the runners that have no `jobs` list, which is how a gateway of an earlier version reports them.
       return runners.filter((runner) => Array.isArray(runner.jobs));
     } catch {
       return [];

@@ -46,7 +46,7 @@ export class Health {
     await this.#reload();
   }
 
-  /** Whether the success of this job could change a strike. */
+  /** Whether this job's success could change a strike, which is a failure that counts towards a runner's quarantine. */
   isAffectedBy({ runnerKey, executionId, lane: id }: Moved): boolean {
     const lane = this.parts.store.queue.lanes.get(id);
     const mayClear = ({ op }: StrikeRow): boolean => !isTaskOp(op) || lane === undefined || op === taskOpOf(lane);
@@ -68,7 +68,10 @@ export class Health {
     return isKnown;
   }
 
-  /** Learns what other replicas recorded, and starts the trials that are due. */
+  /**
+   * Polls for the failures that other replicas have recorded, and gives one slot to each runner whose quarantine has
+   * ended.
+   */
   async look(): Promise<void> {
     const checksum = await this.parts.store.failures.strikesChecksum();
     if (checksum === this.#checksum) this.#limitSlots();

@@ -1,6 +1,7 @@
 /**
  * Formats the metrics as Prometheus text. The names that begin with `reelbolt_runner_` come from the specification
- * (Scaling signal). To keep the label values few, only the standard and the busiest job types get their own.
+ * (section Scaling signal). To limit the number of series, only the standard and the busiest job types get their own
+ * label value.
  */
 import { type Sample, series } from '@reelhost/daemon/prometheus';
 import { JOB_TYPES } from '@reelhost/reelbolt-protocol';

@@ -32,7 +32,7 @@ export function queuesOf(
       oldestAt: time(lane.oldest),
       unserved: isServed ? 0 : waiting,
       unservedOrg: isServed ? null : orgId,
-      // A row shows only its first reason, and finding one takes a pass over all runners.
+      // Reuse the row's existing reason, because a row shows only one, and computing a reason scans all runners.
       unservedWhy: isServed ? null : (byTask.get(taskKey)?.unservedWhy ?? whyWaiting(lane, 0, candidates).message),
     };
     byType.set(typeKey, sum(byType.get(typeKey), row));

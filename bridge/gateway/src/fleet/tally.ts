@@ -1,7 +1,10 @@
 /** Counts this gateway's claims and ended jobs since its start, for Prometheus. */
 import type { JobState } from '../core/transitions.js';
 
-/** Why a job ended: `input`, `runner` and `platform` are failures, as the job itself has them. `owner`: a hand-back. */
+/**
+ * Why a job ended. `input`, `runner` and `platform` are the job's failure classes. `owner` means that the host's owner
+ * handed the job back.
+ */
 export type EndReason = 'none' | 'input' | 'runner' | 'platform' | 'owner';
 
 /**

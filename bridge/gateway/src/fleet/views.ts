@@ -22,7 +22,7 @@ export function quarantineView(quarantine: Quarantine | undefined): Quarantine<s
   return { ...quarantine, since: new Date(since).toISOString(), until: new Date(until).toISOString() };
 }
 
-/** One job for the engine. `sessionId` appears when the job has one. */
+/** Builds a job as the API shows it to an engine client. `sessionId` is present only if the job has a session. */
 export function jobView(job: Job, runners: Runners): Record<string, unknown> {
   const held = runners.ofJob(job.id)?.held;
   const requires = parsed(job.requires) as object;
@@ -124,8 +124,8 @@ function jobNow({ hold, sessionId, progress, answered }: Held, ops: Ops): JobNow
 }
 
 /**
- * The runners online at this gateway. `org` keeps only those that may serve it. `caps` are job types that they must
- * offer.
+ * Lists the runners that are connected to this gateway. With `org`, it lists only those that may work for that
+ * organisation. `caps` names the job types that a listed runner must offer.
  */
 export function runnersView(
   { runners, ops }: { readonly runners: Runners; readonly ops: Ops },

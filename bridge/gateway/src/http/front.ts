@@ -69,7 +69,10 @@ const HELLO_BYTES = 512 * 1024;
  */
 const PIECES = { maxFragments: 2_048 };
 const CLOSE_WITHIN_MS = 1_000;
-/** Longer than the idle time of common load balancers, so that they close first. */
+/**
+ * The idle timeout of an HTTP connection. It exceeds that of common load balancers, so that they close the connection
+ * first.
+ */
 const KEEP_ALIVE_MS = 75_000;
 
 /** A listening port. */
@@ -212,7 +215,7 @@ export class Front {
     if (cause instanceof DatabaseAway) {
       return new HttpError(503, 'database_unavailable', 'the database is unavailable; try again in a moment');
     }
-    // A caller that leaves in the middle of its request is no fault of ours.
+    // Log a client's disconnect during its request only at debug level, because the gateway is not at fault.
     const isGone = cause instanceof Error && 'code' in cause && cause.code === 'ECONNRESET';
     this.parts.log(isGone ? 'debug' : 'error', 'request.failed', { error: String(cause) });
     return new HttpError(500, 'internal_error', 'the gateway failed');
@@ -233,14 +236,14 @@ export class Front {
     if (!path.startsWith(`${INTERNAL}/`)) throw new HttpError(404, 'not_found', 'there is no such route');
     const { senders, internalToken } = this.parts;
     const token = bearerOf(request.headers);
-    // Replicas forward ops with the internal token, so without one the API is closed to senders too.
+    // Accept senders only if an internal token is configured, because replicas need that token to forward their ops.
     const invited = isOwner || !internalToken ? undefined : await senders?.identify(token);
     if (!isOwner && invited === undefined) requireToken(request.headers, internalToken);
     this.#newcomers.trust(request.socket);
     const read = await readRequest(request, response);
     const route = read.path.slice(INTERNAL.length);
     if (senders === undefined || invited === undefined) return await this.parts.internal(read, route);
-    // The sender may have been revoked while its body arrived.
+    // Check the sender again, because it may have been revoked while the request body was being read.
     return await senders.answer(await senders.confirm(invited), read, route);
   }
 }

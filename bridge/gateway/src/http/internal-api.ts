@@ -1,6 +1,6 @@
 /**
- * Serves the API for engine clients (Gateway internal API): jobs, session ops, runners, devices, scaling.
- * {@link opAnswer} implements the specification's table of statuses for the results of ops.
+ * Serves the API for engine clients (specification: Gateway internal API): jobs, session ops, runners, devices,
+ * scaling. {@link opAnswer} implements the specification's table of statuses for the results of ops.
  */
 import { randomUUID } from 'node:crypto';
 import { isJsonObject, RawJson } from '@reelhost/reelbolt-protocol';
@@ -93,7 +93,9 @@ async function create(parts: ApiParts, request: HttpRequest): Promise<HttpAnswer
   return json(view.created ? 201 : 200, view);
 }
 
-/** Stores a checked job, or finds the one with its key. Returns its view. */
+/**
+ * Stores a validated job, or finds the existing job with the same idempotency key. Returns the job as the API shows it.
+ */
 export async function createJob(
   parts: ApiParts,
   wanted: ReturnType<typeof jobRequestOf>,
@@ -231,7 +233,8 @@ async function runOp(parts: ApiParts, sessionId: string, request: HttpRequest): 
     throw new HttpError(400, 'bad_request', 'op and opId must be strings, and args an object');
   }
   const raw = new RawJson(request.memberText('args') ?? '{}');
-  // The job and session ids are placeholders, because only the rest of the message needs this check.
+  // Check that the op can be sent to a runner. Dummy job and session ids are enough, because only the payload can be
+  // invalid.
   requireSendable({ type: 'op.request', jobId: 'x', sessionId: 'x', payload: { opId, op, args: raw, timeoutSec: 1 } });
   const ask: OpAsk = {
     sessionId,

@@ -61,7 +61,8 @@ export async function listJobs(parts: JobsParts, query: URLSearchParams, senderI
 }
 
 function filterOf(query: URLSearchParams): JobFilter {
-  // A misspelt filter would select every job, and the caller may go on to cancel them.
+  // Reject unknown parameters. Ignoring a misspelt filter would list every job, and the caller might then cancel them
+  // all.
   if ([...query.keys()].some((name) => !LIST_PARAMETERS.includes(name))) {
     throw bad(`the job list takes only these parameters: ${LIST_PARAMETERS.join(', ')}`);
   }

@@ -69,7 +69,7 @@ export class Peers {
   #logOnce(peer: Peer, error: Error): void {
     if (this.#unreachable.has(peer.instance)) return;
     this.#unreachable.add(peer.instance);
-    // The message of `fetch` itself is only "fetch failed".
+    // Log the error's cause, because the message of `fetch` itself is only "fetch failed".
     const { message } = error.cause instanceof Error ? error.cause : error;
     this.log?.('warn', 'replica.unreachable', { ...peer, reason: message });
   }

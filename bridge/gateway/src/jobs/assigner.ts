@@ -18,7 +18,10 @@ import type { Offered } from '../store/rows.js';
 
 /** The maximum number of jobs in one claim. More would keep their rows locked for too long. */
 const MOST_AT_ONCE = 100;
-/** The minimum delay after a claim of several jobs. It enlarges the batches, and ten jobs cost little more than one. */
+/**
+ * The minimum delay after a transaction that assigned several jobs. More jobs queue up for the next transaction
+ * meanwhile, and assigning ten jobs together costs little more than assigning one.
+ */
 const TOGETHER_MS = 8;
 /** The maximum number of lanes that one claim reads. */
 const LANES_AT_ONCE = 64;
@@ -108,18 +111,20 @@ export class Assigner {
     const largest = Math.max(...free.map(({ capabilities }) => capabilities.maxOutputBytes));
     const { jobs, room } = await store.queue.first(looked, Math.min(slots + rejected, MOST_AT_ONCE), largest);
     const found = new Set(jobs.map((job) => job.lane));
-    // A lane that is dropped here may still have jobs with larger outputs. The next poll adds it again.
+    // Stop tracking the lanes in which no job was found. Such a lane may still have jobs whose outputs are too large
+    // for these runners, in which case the next poll of the database adds it again.
     for (const { id } of looked) {
       if (found.has(id) && looked.length === fitting.length) continue;
       this.#waiting.delete(id);
-      // Move the lane to the end, so that the other lanes are read first.
+      // Move the lane to the end of `#waiting`, so that the next query reads the other lanes first.
       if (found.has(id)) this.#waiting.add(id);
     }
     const before = full.size;
     for (const [orgId, slots] of room) if (slots <= 0) full.add(orgId);
 
     const shares = shareOut(jobs, free, store.queue.lanes, room).slice(0, MOST_AT_ONCE);
-    // Try again if an organisation has turned out to be full, because its lanes may have displaced those of others.
+    // Try again if an organisation has turned out to have no pool slots left. The query reads a limited number of
+    // lanes, so that organisation's lanes may have displaced those of others.
     if (shares.length === 0) return full.size > before;
     const wanted = shares.map(({ job, taker }) => ({
       jobId: job.id,
@@ -147,7 +152,7 @@ export class Assigner {
           mine.token,
           taskOpOf(store.queue.lanes.get(job.lane) ?? {}),
         );
-        // Move the runner to the end, so that the next job goes to one that has waited longer.
+        // Move the runner to the end of the free runners, so that the next job goes to one that has waited longer.
         if (this.parts.runners.free.delete(taker.connection)) this.parts.runners.free.add(taker.connection);
       }
       return claimed.size > 0;

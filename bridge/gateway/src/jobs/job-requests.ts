@@ -1,7 +1,7 @@
 /**
- * Validates the engine's request for a job and adds defaults (Gateway internal API; Idempotency, jobs). The idempotency
- * key is computed here from its four parts. If the request contains a key, it must be equal. A job whose assign could
- * not be sent later is refused now.
+ * Validates the engine's request for a job and adds defaults (specification: Gateway internal API; Idempotency, jobs).
+ * The idempotency key is computed here from its four parts. If the request contains a key, it must be equal. A job
+ * whose assign could not be sent later is refused now.
  */
 import { hash, randomUUID } from 'node:crypto';
 import {
@@ -122,7 +122,8 @@ export function jobRequestOf(
     avoidRunners: lane.needs === undefined ? null : JSON.stringify(lane.needs.avoidRunners),
     abandonAfterSec: given.abandonAfterSec ?? (given.evictWhenSilent === true ? ONLY_FOR_WAITING_WORK : null),
   };
-  // Only the spec and `requires` can make the assign unsendable, because the other fields were validated above.
+  // Test that the job's `assign` message can be sent, unless the spec is small and `requires` is empty. The other
+  // fields were validated above.
   const isPlain = job.requires === '{}' && spec.length < SMALL_SPEC;
   if (!isPlain) requireSendable(assignOf({ ...job, leaseEpoch: 1, attempt: 0 }, LONGEST_TOKEN));
   return { job, lane };

@@ -5,7 +5,7 @@
 import type { GatewayClock } from '../clock.js';
 import type { Store } from '../store/store.js';
 
-/** Marks the keys of requests that also wait for the start. */
+/** The prefix of the keys in `JobWatch` for requests that wait for a job's start as well as its end. */
 const START = 'start/';
 
 export class JobWatch {

@@ -16,7 +16,7 @@ import type { JobWatch } from './job-watch.js';
 import type { Ops } from './ops.js';
 import { SlowOffers, type SlowOffersParts } from './slow-offers.js';
 
-/** The token may outlive the job's timeout by this much (Job token). */
+/** The token may outlive the job's timeout by this much (specification: Job token). */
 const TOKEN_SPARE_SEC = 300;
 
 type OfferToken = NonNullable<Held['token']>;
@@ -53,8 +53,8 @@ export class JobsInHand {
   }
 
   /**
-   * Signs an offer's token synchronously. The gateway's own assigner relies on this, so that nothing runs between a
-   * claim on SQLite and its offer.
+   * Signs an offer's token synchronously, so that on SQLite no other event is handled between assigning the job in the
+   * database and sending its offer.
    */
   #blockingTokenFor(job: Offered): OfferToken {
     const claims = this.#claimsOf(job);
@@ -93,7 +93,8 @@ export class JobsInHand {
       if (connection.welcomed !== undefined) this.#slowOffers.interrupted(jobId, connection.welcomed.identity, lostMs);
     });
     const answerBy = job.answerBy ?? clock.now();
-    // An offer with a large spec has a later deadline, which would delay the shared timer, so it gets its own.
+    // Give an offer with a large spec its own timer. Its deadline is later, so in the queue of the shared timer it
+    // would delay the offers behind it.
     if (answerBy > clock.now() + limits.acceptWithinMs) return this.#atDeadline(answerBy);
     this.#offers.push({ held, answerBy });
     if (this.#offers.length === 1) this.#awaitFirst();
@@ -180,8 +181,8 @@ export class JobsInHand {
         if (state === 'Queued') connection.spare(id, clock.now() + limits.rejectCooldownMs);
         if (tell !== undefined && !held.isCancelled) this.sendCancel(connection, id, tell);
         if (held.sessionId !== undefined) ops.look(held.sessionId);
-        // Offer the freed slot now, because a runner that sends no `complete` after `close` has already declared it
-        // free.
+        // Make the runner available for new jobs now. A runner that sends no `complete` after the `close` op has
+        // already reported the slot as free.
         if (connection.freeSlots > 0) runners.free.add(connection);
       }
       watch.changed(id);
@@ -196,7 +197,7 @@ export class JobsInHand {
     if (sessionId !== undefined) this.parts.ops.look(sessionId);
   }
 
-  /** Ends the leases of a revoked device, sends `bye` and closes its connection (Revocation). */
+  /** Ends the leases of a revoked device, sends `bye` and closes its connection (specification: Revocation). */
   async revoke(runnerKey: string): Promise<void> {
     const { store, runners, clock } = this.parts;
     this.left(await store.jobs.expireAllOf(runnerKey, clock.now()), 'revoked');

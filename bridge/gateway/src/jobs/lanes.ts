@@ -5,12 +5,12 @@ import { REQUIREMENT_NAMES } from '@reelhost/reelbolt-protocol/requirements';
 import type { Lane, Target } from '../core/routing.js';
 import type { NewJob } from '../store/rows.js';
 
-/** The lane of a stored job at another target. */
+/** Returns the lane that a stored job would have if it were moved to `target`. */
 export function laneAt(target: Target, { orgId, jobType, requires, avoidRunners }: NewJob): Lane {
   return laneOf(target, orgId, jobType, JSON.parse(requires), JSON.parse(avoidRunners ?? '[]'));
 }
 
-/** The same lane with one more slow runner. */
+/** Returns a copy of the lane that also lists this runner as too slow to receive the jobs' specs. */
 export function laneWithSlow(runnerId: string, { id: _, ...lane }: Lane): Lane {
   const { runtimeImageDigest, fontsetVersion } = lane;
   const needs = lane.needs ?? { requires: { runtimeImageDigest, fontsetVersion }, avoidRunners: [] };
@@ -31,7 +31,8 @@ export function laneOf(target: Target, orgId: string, jobType: string, requires:
     name,
     Array.isArray(requires[name]) ? sorted(requires[name]) : requires[name],
   ]);
-  // Omit `needs` if the image digest and the font set describe the lane fully, so that its stored id stays the same.
+  // Omit `needs` if the image digest and the font set describe the lane fully. The lane's id is computed from its
+  // fields, and must still match the id that is already stored for such a lane.
   const isPlain = avoided.length === 0 && checked.every((name) => name in lane);
   const full = isPlain
     ? lane

@@ -1,7 +1,7 @@
 /**
- * Forwards an op to the gateway to which the session's runner is connected (Session ops; replicas). An op makes at most
- * one hop. If that gateway is unreachable or does not have the runner, this one reads the session's row again, because
- * a runner reconnects within seconds. The same opId then goes to the runner's new gateway.
+ * Forwards an op to the gateway to which the session's runner is connected (specification: Session ops; replicas). An
+ * op makes at most one hop. If that gateway is unreachable or does not have the runner, this one reads the session's
+ * row again, because a runner reconnects within seconds. The same opId then goes to the runner's new gateway.
  */
 
 import type { Context } from '../context.js';
@@ -46,7 +46,8 @@ export async function runWhereItIs(
     if (route.kind === 'unknown' || session === undefined) throw noSuchSession();
     if (route.kind === 'lost') return route;
     if (route.kind === 'here') {
-      // The runner is disconnected or has just reconnected. Pause, because an immediate retry would find the same.
+      // Wait before a retry. The runner is disconnected or has just reconnected, so an immediate retry would have the
+      // same result.
       if (!isFirst) await pause(parts, ask.signal);
       const outcome = await ops.ask(ask, session.timeoutSec);
       if (outcome.kind !== 'moved') return outcome;
@@ -56,7 +57,8 @@ export async function runWhereItIs(
     const sentAt = clock.now();
     const answer = await forwarded(parts, route, ask, request);
     if (answer !== undefined) return answer;
-    // Restart the wait after a request that stayed open for long, because its failure says nothing about the gateway.
+    // Start counting how long the other gateway has been unreachable. Restart the count if the failed request was open
+    // for longer than the limit, because that does not show that the gateway was down all that time.
     if (unreachableSince === undefined || clock.now() - sentAt > limits.ownerAwayMs) unreachableSince = clock.now();
     if (clock.now() - unreachableSince >= limits.ownerAwayMs) {
       throw new HttpError(502, 'session_owner_unreachable', `the gateway ${route.instance} cannot be reached`, {

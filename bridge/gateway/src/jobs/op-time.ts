@@ -6,8 +6,9 @@ import type { GatewayClock } from '../clock.js';
 import type { Connection } from '../runners/connection.js';
 
 /**
- * How many connections can pause one op's time. The first may already be dead. Without a limit, a runner that never
- * reads could postpone the timeout for ever.
+ * An op's timeout is paused while large requests occupy the runner's connection, but only on this many connections.
+ * There are two, because the op may be sent on a connection that is already dead, and then again after a reconnect.
+ * Without a limit, a runner that keeps reconnecting and never reads could postpone the timeout for ever.
  */
 const MAX_CONNECTIONS = 2;
 

@@ -19,7 +19,7 @@ import type { Availability } from '../store/availability.js';
 import { UNSTORABLE } from '../store/database.js';
 import { OpTime } from './op-time.js';
 
-/** A postponed timeout is checked no more often than this. */
+/** The minimum interval between checks of an op's timeout, once a busy connection has postponed that timeout. */
 const RECHECK_MS = 1_000;
 
 /** An engine client's request for an op. */
@@ -106,7 +106,8 @@ export class Ops {
   ): Promise<boolean> {
     const { store, clock, limits, jobsInHand, runners, failedOps, health } = this.parts;
     if (held.sessionId !== sessionId || held.state !== 'running') return true;
-    // Ignore an id that no op can have. PostgreSQL would reject it, and fail the other writes of its commit.
+    // Ignore an answer whose op id PostgreSQL cannot store. No op has such an id, and the failed write would also fail
+    // the other writes in the same commit.
     if (UNSTORABLE.test(payload.opId)) return true;
     const pending = this.#pending.get(sessionId);
     const isAwaited = pending?.opId === payload.opId;
@@ -203,8 +204,8 @@ export class Ops {
     if (cannotCross(pending.lostMs, limits.leaseMs)) return this.#abandon(held, sessionId, pending);
     const begun = await store.sessions.beginOp(held.hold, sessionId, opId, clock.now());
     if (begun.kind === 'mine') {
-      // Send the op even if an earlier answer has arrived meanwhile. Only another answer clears the op from the
-      // session's row, so that other ops can begin.
+      // Send the op even if the answer to an earlier send has arrived meanwhile. `beginOp` has just marked the op as
+      // running again, and no other op of the session can begin until another answer clears that mark.
       const payload = { opId, op, args, timeoutSec };
       connection.send({ type: 'op.request', jobId: held.hold.jobId, sessionId, payload }, (lostMs) => {
         pending.lostMs += lostMs;

@@ -74,7 +74,7 @@ export class Renewals {
       this.#requests = this.#requests.slice(requests.length);
       for (const { written } of requests) written(renewed);
     } catch (cause) {
-      // The caller retries after the outage, and then includes the requests that have arrived meanwhile.
+      // Pass a database outage on to the caller, which retries the write afterwards with all renewals queued by then.
       if (cause instanceof DatabaseAway) throw cause;
       this.parts.log('error', 'renewals.failed', { error: String(cause) });
     }

@@ -42,7 +42,7 @@ interface RoundsParts extends Context {
 export class Rounds {
   #isRemoving = false;
   #hasReaped = false;
-  /** When a round last reached the database but reaped nothing, because runners had time to renew their leases. */
+  /** When the reaper last reached the database but skipped its work, because of a grace period for renewing leases. */
   #skippedAt = Number.NEGATIVE_INFINITY;
   /** The time since which this gateway has been able to record keepalives without interruption. */
   #reachableSince = 0;
@@ -59,8 +59,8 @@ export class Rounds {
   async start(): Promise<void> {
     this.#reachableSince = this.parts.clock.now();
     await this.#reap();
-    // A gateway that has not reaped starts with a grace period, because only the holder of the leader lease can tell
-    // whether an outage has just ended.
+    // If the reaper did not run, start a grace period in which no job's lease expires. An outage may have just ended,
+    // and only the gateway that holds the leader lease can detect that.
     if (!this.#hasReaped) this.parts.availability.keepCalm();
     await this.#look();
     this.#repeat(this.parts.limits.reaperEveryMs, () => this.#reap());
@@ -120,12 +120,12 @@ export class Rounds {
         if (held.leaseEndsAt <= now) jobsInHand.left(await store.jobs.expire(held.hold.jobId, now), 'lease_lost');
       }
       const unguardedMs = await store.duties.take('reaper', now + 2 * limits.reaperEveryMs, now);
-      // The leader lease also lapses during a grace period. If that counted as an outage, each period would start
-      // another.
+      // Ignore a lapse of the leader lease right after a grace period, during which it is not renewed. If that lapse
+      // counted as an outage, each grace period would start another.
       const hasWaited = now - this.#skippedAt < 2 * limits.reaperEveryMs;
       if (unguardedMs !== undefined && unguardedMs > limits.reaperEveryMs && !hasWaited) {
-        // The database or all gateways were down, so the runners of other replicas may not have renewed their leases
-        // yet.
+        // Start a grace period. The database or all gateways were down, so the runners of other replicas may not have
+        // renewed their leases yet.
         availability.keepCalm();
       } else if (unguardedMs !== undefined) {
         this.#hasReaped = true;

@@ -16,17 +16,20 @@ import { laneWithSlow } from './lanes.js';
 
 /** How long the gateway remembers the failed transfers of a job's spec to a runner. */
 const KEEP_LOST_OFFERS_MS = 24 * 3_600_000;
-/** The backoff after the first round of failed offers. It doubles until the runner counts as slow. */
+/**
+ * How long a job is first withheld from a runner to which its spec has repeatedly failed to transfer. The backoff
+ * doubles each time, until the runner counts as slow.
+ */
 const FIRST_PAUSE_MS = 60_000;
 const SLOW_AFTER_ROUNDS = 4;
 
 interface Tries {
-  /** The time spent on failed transfers of the spec in this round. */
+  /** The time spent on failed transfers of the job's spec since the last backoff. */
   lostMs: number;
   rounds: number;
   /**
-   * Whether only slow runners matched after the last round. The job fails only if that happens twice in a row, because
-   * another runner may have been reconnecting.
+   * Whether all runners that matched the job were too slow for it at the last check. The job fails only if two checks
+   * in a row find that, because a faster runner may have been reconnecting.
    */
   wasHopeless: boolean;
 }

@@ -73,8 +73,8 @@ export class Pairing {
   async answerSender(request: IncomingMessage, response: ServerResponse): Promise<HttpAnswer> {
     return await this.#counted(SENDER_PAIR_PATH, request, response, async (read, address) => {
       const answer = await pairSender(this.parts, read);
-      // Return the error instead of throwing, so that it is not counted as a failed try: `join` sends every code here
-      // first.
+      // Return the error instead of throwing it, so that it does not count towards the limit of wrong codes. `reelhost
+      // join` tries every code on this route first, including a runner's.
       if (answer === undefined) return new HttpError(409, 'runner_invitation', 'this code invites a runner').answer;
       if ('name' in answer) this.parts.log('info', 'sender.paired', { ...answer, address });
       return json(200, answer);

@@ -68,7 +68,10 @@ export async function listSenders({ store }: Context): Promise<HttpAnswer> {
   return json(200, { senders: (await store.senders.list()).map(senderView) });
 }
 
-/** `DELETE /senders/{id}`. The sender stays in the list. Other replicas follow within a second. */
+/**
+ * Serves `DELETE /senders/{id}`, which revokes a sender but keeps it in the list of senders. Other replicas learn of
+ * the revocation within a second.
+ */
 export async function revokeSender(
   { store, clock, log, senders }: Context & { readonly senders: Senders },
   encodedId: string,

@@ -11,16 +11,16 @@ const LOOK_EVERY_MS = 1_000;
 export const TRY_LATER = 1013;
 
 /**
- * Closes the connections with the largest backlogs while a total is over its limit. Repeats once a second until the
- * clock stops.
+ * Closes the connections with the most unprocessed input while the total of such input exceeds its limit. The check
+ * repeats once a second until the gateway's clock is stopped.
  */
 export function boundMemory(
   connections: ReadonlySet<Connection>,
   parts: Pick<Context, 'clock' | 'limits' | 'log'>,
 ): void {
   const { clock, limits, log } = parts;
-  // Skip the idle connections, of which there may be thousands. They have received nothing since their last message,
-  // not even a ping that needs an answer.
+  // Skip the idle connections, of which there may be thousands. They have no unprocessed input, so they cannot have
+  // made the gateway queue pongs since their last message.
   const busy = [...connections].filter(({ backlogBytes }) => backlogBytes > 0);
   for (const connection of busy) connection.cutIfSlow();
   // Unauthenticated connections have their own limit, so that they cannot get a runner disconnected.

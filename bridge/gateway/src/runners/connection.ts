@@ -52,7 +52,10 @@ export interface Stranger {
 const [MANY_FRAMES, FEW_FRAMES] = [64, 16];
 /** If a peer does not answer the close frame, its socket is cut. */
 const CLOSE_WITHIN_MS = 5_000;
-/** How often waiting requests are checked, because no event signals that a large answer has begun to arrive. */
+/**
+ * How often the outbox checks whether a queued request may be sent. It must poll, because that depends on whether a
+ * large message from the runner has begun to arrive, and no event signals this.
+ */
 const FLUSH_EVERY_MS = 1_000;
 
 export type { Draft, Held, Welcomed };
@@ -92,11 +95,11 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
   /** Created when the first request is sent. */
   #outbox: Outbox | undefined;
   #finalBusyMs = 0;
-  /** When the runner last learned that all its leases are fresh. */
+  /** When all the runner's leases were last renewed, by the answer to a heartbeat or by the offer of its only job. */
   #renewedAt = Number.NEGATIVE_INFINITY;
   /**
-   * The number of the first frame after the latest pong. Earlier frames may be heartbeats, whose answers must be sent
-   * before the next large request.
+   * The number of the first frame after the latest pong. The next large request waits until the frames before it are
+   * handled, because they may be heartbeats, whose answers must be sent first.
    */
   #frameAfterReceipt = 0;
   #isFlushPlanned = false;
@@ -122,8 +125,8 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
   }
 
   /**
-   * The free slots. There are none while an expired offer is still in transit, because each offer behind it would
-   * expire too.
+   * The runner's free slots. It has none while an expired offer is still being transferred, because a new offer would
+   * wait behind that transfer and expire too.
    */
   override get freeSlots(): number {
     const jobId = this.#outbox?.crossingOffer;

@@ -1,7 +1,8 @@
 /**
  * Handles the messages of a welcomed runner. Messages about the runner itself (heartbeat, ready, drain, bye) are
  * trusted. Messages about a job are fenced first: with a stale epoch, an invalid token or another runner's job they
- * change nothing, and the runner is told to stop (Fencing). The guard of each database write makes the final decision.
+ * change nothing, and the runner is told to stop (specification: Fencing). The guard of each database write makes the
+ * final decision.
  */
 import { safeLine } from '@reelhost/daemon/log-output';
 import { CLOSE_CODES, type RunnerMessage, readInbound } from '@reelhost/reelbolt-protocol';
@@ -87,7 +88,7 @@ export class Conversation {
       case 'bye':
         connection.saidBye = true;
         return undefined;
-      // This gateway sends no `llm.request`.
+      // Ignore the model relay's responses, because this gateway never sends an `llm.request`.
       case 'llm.response.start':
       case 'llm.response.chunk':
       case 'llm.response.end':
@@ -281,14 +282,16 @@ export class Conversation {
     const { store, clock, log, jobsInHand, availability } = this.parts;
     const { jobId, type, payload } = message;
     const job = await store.jobs.read(jobId);
-    // The reaper may not have run yet. No message may settle a job whose lease is over.
+    // Expire an overdue lease here, because the periodic reaper may not have run yet. No message may settle a job whose
+    // lease has expired.
     const expired = isOverdue(job, availability.leasesOverAt) ? await store.jobs.expire(jobId, clock.now()) : [];
     jobsInHand.left(expired);
     log('info', 'message.fenced', { jobId, type, why: flaw ?? `the job is ${job?.state ?? 'unknown'}` });
     if (flaw === undefined) jobsInHand.lose(connection, jobId);
     // The runner has already stopped this job, so another cancel would only bring the same answer.
     if (type === 'complete' && payload.outcome === 'cancelled') return;
-    // After the end of a job its holder's messages are discarded, because complete and fail may arrive twice.
+    // Send no cancel if the job has already ended under this epoch, because a runner may send `complete` or `fail`
+    // twice.
     const isOver = job !== undefined && isTerminal(job.state) && job.leaseEpoch === payload.leaseEpoch;
     if (expired.length > 0 || flaw !== undefined || !isOver) jobsInHand.sendCancel(connection, jobId, 'lease_lost');
   }
@@ -303,7 +306,7 @@ function claimText(claim: object | undefined): string | undefined {
 
 /**
  * Maps a runner's `complete` or `fail` to a job event. A runner's failure is never stored with the class `platform`
- * (Error and failure classes).
+ * (specification: Error and failure classes).
  */
 function endOf(message: Extract<Fenced, { type: 'complete' | 'fail' }>): {
   event: JobEvent;

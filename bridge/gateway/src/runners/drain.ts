@@ -8,7 +8,10 @@ const MAX_NOTE_LENGTH = 200;
 
 type Payload = Extract<RunnerMessage, { readonly type: 'drain' }>['payload'];
 
-/** Without `ageSec`, as from hosts before 0.4.0, the cause begins now. */
+/**
+ * Converts a `drain` payload to absolute times. If it has no `ageSec`, as from hosts before 0.4.0, the drain begins
+ * now.
+ */
 export function drainOf({ reason, cause, ageSec = 0, remainingSec, note }: Payload, now: number): Drain {
   const at = (offsetSec: number): string => new Date(now + offsetSec * 1_000).toISOString();
   return {

@@ -118,10 +118,12 @@ export class Greeter {
       log('warn', 'runner.shared_key', { runnerId: identity.runnerId });
       await store.links.noteSharedKey(identity.key, clock.now());
     }
-    // Read the number before the age check below, which catches a stall up to here. The write catches a later one.
+    // Read the number of the runner's latest connection before checking the hello's age. The age check detects a stall
+    // of this process up to here, and `links.open` uses the number to detect a reconnect during a later stall.
     const replaces = await store.links.latest(identity.key);
     if (clock.now() - connection.openedAt > limits.helloWithinMs) {
-      // This process was stalled. The runner has gone on elsewhere, and this old hello would displace it there.
+      // The hello is too old, so this process must have stalled. The runner has probably connected to another gateway
+      // since, and accepting this hello would replace that newer connection.
       connection.close(TRY_LATER, 'try again later');
       return;
     }
@@ -158,10 +160,11 @@ export class Greeter {
   }
 
   /**
-   * Welcomes a runner without writing to the database. A gateway that stalls during a write keeps SQLite locked, so its
-   * runners could otherwise not resume anywhere before their leases expire. The connection gets no number, no new job
-   * and no op. It serves only heartbeats until the lock is released, and then the runner must reconnect. Returns
-   * whether the runner was welcomed, which needs a job whose lease can be saved.
+   * Welcomes a runner without writing to the database, while another process holds SQLite's write lock. A gateway that
+   * stalls during a write keeps that lock, so its runners could otherwise not reconnect before their leases expire. The
+   * connection is not stored, and gets no new job and no op. It serves only heartbeats until the lock is released, and
+   * then the runner must reconnect. Returns whether the runner was welcomed, which happens only if it still holds a
+   * job.
    */
   async #admitWhileLocked(connection: Connection, { auth, capabilities, running = [] }: Hello): Promise<boolean> {
     const { store, clock, limits, log, availability } = this.parts;
@@ -178,7 +181,7 @@ export class Greeter {
     const kept = jobs
       .filter((job, at): job is Job => job?.runnerKey === identity.key && job.leaseEpoch === running[at]?.leaseEpoch)
       .filter((job) => job.finishedAt === null && job.cancelReason === null);
-    // A pool worker's hello was already counted by `#admit`, before the write that failed.
+    // Apply the dial rate limit only to devices, because `#admit` has already counted a pool worker's hello.
     if (kept.length === 0 || connection.isOver || (auth.kind !== 'pool' && this.#tooOften(identity.key))) return false;
     connection.isPaused = true;
     connection.welcome({ identity, capabilities, link: 0, since: now, poolCredential: undefined, isOutdated: false });
@@ -224,7 +227,7 @@ export class Greeter {
         maxInlineBytes: MAX_PAYLOAD_BYTES,
         gatewayInstance: this.parts.store.instance,
         software: GATEWAY_SOFTWARE,
-        // Keep the milliseconds, by which hosts of 0.3.0 distinguish this gateway from ReelBolt's.
+        // `serverTime` must include milliseconds, by which hosts of 0.3.0 distinguish this gateway from ReelBolt's.
         serverTime: new Date(clock.now()).toISOString(),
         resumed: kept.map((job) => ({ jobId: job.id, leaseEpoch: job.leaseEpoch })),
         ...(limits.minAgentVersion === undefined ? {} : { minAgentVersion: limits.minAgentVersion }),
@@ -268,7 +271,7 @@ function speaksOurVersion(text: string): boolean {
 /** Returns why a well-formed hello is invalid, or undefined if it is valid. */
 function flawOf({ auth, capabilities, running = [] }: Hello): string | undefined {
   const { container, jobTypes, runtimeImageDigest, slots } = capabilities;
-  // Without a container runtime no runner can do workspace sessions (Capabilities, rules).
+  // Without a container runtime no runner can do workspace sessions (specification: Capabilities, rules).
   const canContain = container !== 'none' || (runtimeImageDigest === null && !jobTypes.includes(CONTAINER_JOB_TYPE));
   if (!canContain) return 'the capabilities contradict each other';
   if (JSON.stringify(capabilities).length > LONGEST_CAPABILITIES) return 'the capabilities are too long';

@@ -7,7 +7,8 @@ import { LARGE_MESSAGE_BYTES, SendQueue } from '@reelhost/reelbolt-protocol/inte
 import type { Context } from '../context.js';
 
 /**
- * The maximum age of the last heartbeat, in heartbeat intervals. An overdue heartbeat is stuck behind a large answer.
+ * A large request may start only if the runner's last heartbeat is at most this many heartbeat intervals old. If it is
+ * older than one interval, the next heartbeat is probably delayed by a large answer from the runner.
  */
 const MAX_BEAT_AGE = { usual: 1.1, beforeLongRequest: 0.3 };
 /** A request is long if it is expected to take more than this many heartbeat intervals. */
@@ -73,7 +74,7 @@ export class Outbox {
     return this.#queue.waiting.length > 0;
   }
 
-  /** For how long, in all, large requests have been waiting or unread. */
+  /** The total time during which a large request was queued here, or was sent but not yet read by the runner. */
   get busyMs(): number {
     const isBusy = this.hasWaiting || this.#queue.unread.length > 0;
     return this.#busyMs + (isBusy ? this.around.clock.now() - this.#countedAt : 0);
@@ -112,8 +113,8 @@ export class Outbox {
   }
 
   /**
-   * Records the answer to a request. The answer also acknowledges the request's transfer, unless the job was resumed,
-   * because an earlier connection may then have carried the request.
+   * Records the runner's answer to a request. The answer also proves that the request has arrived over this connection,
+   * unless the job was resumed, in which case an earlier connection may have delivered it.
    */
   answered(jobId: string, opId: string | undefined, isResumed: boolean): void {
     const isIt = (request: Request): boolean => request.job === jobId && request.opId === opId;
@@ -129,13 +130,14 @@ export class Outbox {
   }
 
   /**
-   * Reports the time lost on the request in transit when its connection or offer ends. The time after the runner's last
-   * message does not count, because an acknowledgement may have been lost.
+   * Reports how much time was wasted on the request in transit, when its connection closes or its offer ends. The time
+   * after the runner's last message does not count, because the request may have arrived and its acknowledgement been
+   * lost.
    */
   interrupt(lastSeenAt: number): void {
     const { crossing } = this.#queue;
-    // A runner that is still connected when the outbox is stuck has read the renewals behind the request, and only its
-    // pong is missing.
+    // Report nothing if the outbox is stuck. A runner that has stayed connected for that long must have read the
+    // request and the lease renewals sent after it, so only its pong is missing.
     if (crossing === undefined || lastSeenAt <= crossing.since || this.isStuck) return;
     crossing.message.interrupted?.(Math.min(lastSeenAt - crossing.since, this.around.limits.leaseMs));
     crossing.message.interrupted = undefined;

@@ -47,14 +47,14 @@ export abstract class RunnerSlots {
   #rejections: Map<string, number> | undefined;
   welcomed: Welcomed | undefined;
   declaredFreeSlots = 0;
-  /** Slots for which a claim is under way. */
+  /** The number of slots that are reserved for jobs whose assignment is being written to the database. */
   reservedSlots = 0;
   isDraining = false;
   /** The runner's latest `drain`. */
   drain: Drain | undefined;
   /** The operator paused this runner. It gets no `drain`, which would end a pool worker for good. */
   isPaused = false;
-  /** The maximum number of jobs: 0 during a quarantine, 1 during the trial after it, and otherwise undefined. */
+  /** The maximum number of jobs: 0 during a quarantine, then 1 until a job succeeds, and otherwise undefined. */
   slotLimit: number | undefined;
   /** The tasks that could not start now. Undefined if the runner does not report them. */
   blockedOps: readonly string[] | undefined;
@@ -92,7 +92,10 @@ export abstract class RunnerSlots {
     if (this.#rejections?.size === 0) this.#rejections = undefined;
   }
 
-  /** Slots for new work: the declared free ones, at most all slots minus the assigned jobs. */
+  /**
+   * The number of slots for new jobs. It is what the runner has reported as free, but never more than its total slots
+   * minus its assigned jobs.
+   */
   get freeSlots(): number {
     const { welcomed } = this;
     if (welcomed === undefined || this.isOver || this.saidBye) return 0;

@@ -52,7 +52,10 @@ export class Runners {
     for (const each of this.#spared) if (each.runnerKey === runnerKey) connection.spare(each.jobId, each.until);
   }
 
-  /** Withholds the job from the runner until the given time, even if it reconnects. Call the returned function then. */
+  /**
+   * Withholds the job from the runner until the given time, even if the runner reconnects. At that time, call the
+   * returned function to remove the entry.
+   */
   spare(runnerKey: string, jobId: string, until: number): () => void {
     const entry = { runnerKey, jobId, until };
     this.#spared.add(entry);

@@ -71,7 +71,7 @@ async function create({ parts, request, sender }: Call): Promise<HttpAnswer> {
   const { executionId, idempotencyKey } = job;
   Object.assign(job, {
     executionId: storedExecutionId(executionId, sender),
-    // This cannot collide with an operator's key, whose hashed text always contains a `|`.
+    // This key cannot equal that of an operator's job, because only the text hashed for those keys contains a `|`.
     idempotencyKey: hash('sha256', `${sender.id}:${idempotencyKey}`),
     spec: storedSpec(job.spec, sender),
     senderId: sender.id,

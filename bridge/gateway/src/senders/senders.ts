@@ -46,7 +46,7 @@ export class Senders {
 
   /** Checks that a sender who was identified earlier is still accepted. @throws {HttpError} 401 @throws {DatabaseAway} */
   async confirm(known: Caller): Promise<Caller> {
-    // The clock may have been set back.
+    // Use the absolute difference, because the clock may have been set back since the token was checked.
     const isFresh = Math.abs(this.parts.clock.now() - known.checkedAt) < REMEMBERED_MS;
     const caller = isFresh ? known : await this.#check(known.id, known.tokenHash);
     if (this.#revoked.has(caller.id)) throw revokedError(caller);

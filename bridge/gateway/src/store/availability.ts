@@ -12,7 +12,10 @@ import type { GatewayLimits } from '../core/limits.js';
 import { DatabaseAway, DatabaseLocked } from './database.js';
 import type { SparedDatabase } from './spared.js';
 
-/** The first probe comes sooner than the others, because usually only one connection has broken. */
+/**
+ * The delays between probes of an unavailable database. The first is shorter, because usually only one connection has
+ * broken.
+ */
 const [ASK_FIRST_MS, ASK_EVERY_MS] = [100, 1_000];
 /** A gap this long between two maintenance rounds means that the process was stalled or suspended. */
 const STALL_MS = 5_000;
@@ -42,7 +45,10 @@ export class Availability {
     return this.isAway || this.#wasStalled || this.clock.now() < this.#calmUntil;
   }
 
-  /** Detects a stall without waiting for the next maintenance round, because sockets may be read before that round. */
+  /**
+   * Whether this process has just been stalled. This does not wait for the next maintenance run to notice, because
+   * after a stall the runners' messages may be handled before that run.
+   */
   get #wasStalled(): boolean {
     return this.clock.now() - this.#lastRoundAt > STALL_MS;
   }

@@ -14,14 +14,14 @@ export interface Share {
   readonly runnerKey: string;
   readonly link: number;
   readonly sessionId: string;
-  /** The lane that fitted the runner. A job that has left it since is not claimed. */
+  /** The job's lane when it was matched to the runner. The job is not assigned if its lane has changed since. */
   readonly lane?: string;
 }
 
 /** The extra time that an offer gets to transfer its spec over the slowest supported link: a second per full 100 kB. */
 const SPEC_MS = 'CAST(octet_length(spec) AS BIGINT) / 100000 * 1000';
 
-/** The times of a claim, before {@link SPEC_MS} is added. */
+/** The current time and the deadlines for newly assigned jobs. Each job's {@link SPEC_MS} is added to the deadlines. */
 export interface ClaimTimes {
   readonly now: number;
   readonly leaseEndsAt: number;
@@ -82,7 +82,7 @@ export class Queue {
     return [...(await this.#known(rows)).keys()];
   }
 
-  /** Maps each lane to the row that names it, and loads the lanes that are not cached yet. */
+  /** Returns the rows keyed by the lane that their `lane` column names. Lanes that are not cached yet are loaded. */
   async #known<T extends Row>(rows: readonly T[]): Promise<Map<Lane, T>> {
     const unknown = rows.map((row) => ({ id: String(row['lane']) })).filter(({ id }) => !this.#lanes.has(id));
     if (unknown.length > 0) {
@@ -173,7 +173,8 @@ export class Queue {
          ON CONFLICT (execution_id) WHERE closed_at IS NULL DO NOTHING RETURNING id`,
         values,
       ],
-      // An execution has one open session. A second job of it runs without one.
+      // Clear the session id of each job for which no session was opened. An execution may have only one open session,
+      // so its second concurrent job runs without one.
       [
         `UPDATE runner_jobs SET session_id = NULL WHERE ${isShared} AND session_id IS NOT NULL
            AND NOT EXISTS (SELECT 1 FROM runner_sessions WHERE runner_sessions.id = runner_jobs.session_id)`,

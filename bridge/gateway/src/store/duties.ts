@@ -54,9 +54,9 @@ export class DutyTable {
   }
 
   /**
-   * Removes old nonces, gateways, ended executions and invitations, and pool workers that have not reconnected. Such a
-   * worker may still be alive. If it reconnects, its connection gets a number that no earlier one had (see
-   * {@link LinkTable.open}).
+   * Removes the old rows of nonces, gateways, ended executions, invitations, and pool workers that have not
+   * reconnected. A removed worker may still reconnect safely, because its new connection gets a number that none of its
+   * earlier ones had (see {@link LinkTable.open}).
    */
   async tidy(now: number, nonceKeptMs: number): Promise<void> {
     const day = now - DAY_MS;

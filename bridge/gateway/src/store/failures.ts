@@ -32,12 +32,16 @@ export interface StrikeRow extends Strike {
 }
 
 /**
- * Values of the column `strike`. `excused`: the input may be the cause, until the same work succeeds on another runner.
- * That holds for a task's exit code or crash, and for a failure that the work has had on another runner too.
+ * The values of the column `strike`, which says whether a failure counts towards the runner's quarantine. An `excused`
+ * failure may be the input's fault, and counts only once the same work has succeeded on another runner. A task's
+ * non-zero exit code or crash is excused, and so is a failure that the same work has also had on another runner.
  */
 export const STRIKE = { none: 0, counts: 1, excused: 2 } as const;
 
-/** This limit applies to the host's strikes, and separately to those of each task. */
+/**
+ * The maximum number of failures that count towards a runner's quarantine. The limit applies once to the host as a
+ * whole, and separately to each task.
+ */
 const MAX_STRIKES_PER_RUNNER = 32;
 const MAX_LISTED = 50;
 const WORK = "execution_id || '|' || step_id";
@@ -95,9 +99,10 @@ export class FailureTable {
   }
 
   /**
-   * Records a job's success, which clears the runner's strikes from before the job began, except those of other tasks.
-   * It also proves that the input was good, so the excused strikes of the same work start to count. Neither happens if
-   * the job itself has a strike.
+   * Updates the strikes (failures that count towards a quarantine) after a job has succeeded. It clears the runner's
+   * strikes from before the job began, except those of other tasks. The success also proves that the input was good, so
+   * earlier failures of the same work that were blamed on the input start to count. Nothing changes if the job itself
+   * has a strike.
    */
   async succeeded(job: string, runner: string, taskOp = ''): Promise<void> {
     const isClean = 'NOT EXISTS (SELECT 1 FROM job_failures WHERE job_id = :job AND strike > 0)';
@@ -148,7 +153,7 @@ export class FailureTable {
 
   /** Lists a job's latest failures, newest first. */
   async ofJob(job: string): Promise<StoredFailure[]> {
-    // The `+ 0` keeps the query planner from using the index of all failures.
+    // With `+ 0` no index can serve the sort, so the database finds the job's few failures first and then sorts them.
     const [rows = []] = await this.database.run([
       `SELECT job_id, runner_key, op, code, fault, message, log, failed_at FROM job_failures
        WHERE job_id = :job ORDER BY failed_at + 0 DESC, op LIMIT ${MAX_LISTED}`,

@@ -68,7 +68,8 @@ export class FleetTable {
     readonly named: NamedRow[];
   }> {
     const [lanes = [], machines = [], held = [], failed = [], named = []] = await this.database.run(
-      // The index has no times, so the oldest jobs are found by `seq`.
+      // Find each lane's oldest job by its lowest `seq`, because the index of queued jobs does not contain creation
+      // times.
       [
         `SELECT lanes.*, waiting, held, runner_jobs.created_at AS oldest FROM (
            SELECT lane, sum(waiting) AS waiting, sum(held) AS held, max(first) AS first FROM (

@@ -89,17 +89,20 @@ export class HistoryTable {
   }
 }
 
-/** One condition for each index to read. `isComplete`: every row that they select matches the filter. */
+/**
+ * Returns the SQL conditions for a filter, one for each index range to read. `isComplete` is true if the selected rows
+ * need no further filtering.
+ */
 function planOf(filter: JobFilter): { conditions: string[]; key: string | undefined; isComplete: boolean } {
   const { states } = filter;
   const [field, column] = INDEXED.find(([name]) => filter[name] !== undefined) ?? [];
   const keyed = column === undefined ? '' : ` AND ${column} = :key`;
-  // A waiting job has no runner.
+  // Skip the queued jobs when filtering by runner, because they have none.
   const possible = JOB_STATES.filter((state) => state !== 'Queued' || filter.runnerKey === undefined);
   const conditions = possible
     .filter((state) => states.includes(state))
     .map((state) => {
-      // SQLite uses a partial index only if the statement repeats its condition.
+      // Add the condition of the state's partial index, because SQLite uses that index only if the query repeats it.
       const index = isTerminal(state)
         ? 'finished_at IS NOT NULL AND '
         : state === 'Queued'

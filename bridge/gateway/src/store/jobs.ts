@@ -37,7 +37,7 @@ export interface QueuedGroup extends Pick<Job, 'lane' | 'maxOutputBytes'> {
 
 const IS_SILENT = `abandon_after_sec = ${ONLY_FOR_WAITING_WORK} AND coalesce(wanted_at, created_at) <= :since`;
 const ENDING = ', failure = coalesce(failure, :failure), result = :result, metrics = :metrics';
-/** The statements that every job needs are built only once. */
+/** The SQL statements that run for every job are constants, so that their text is built only once. */
 const CREATE = `INSERT INTO runner_jobs (id, idempotency_key, lane, execution_id, step_id, iteration, purpose, job_type, target,
     org_id, priority, timeout_sec, idle_timeout_sec, max_output_bytes, is_one_shot, max_attempts, created_at, requires,
     spec, name, avoid_runners, abandon_after_sec, sender_id, sender, state, attempt, lease_epoch)
@@ -133,7 +133,7 @@ export class JobTable {
     private readonly instance: string,
   ) {}
 
-  /** Creates a job, or finds the one with the same key (Idempotency, jobs). */
+  /** Creates a job, or finds the one with the same key (specification: Idempotency, jobs). */
   async create(job: NewJob): Promise<{ job: Job; created: boolean }> {
     const { name = null, avoidRunners = null, abandonAfterSec = null, senderId = null, sender = null } = job;
     const [rows] = await this.database.run([CREATE, { ...job, name, avoidRunners, abandonAfterSec, senderId, sender }]);
@@ -297,7 +297,7 @@ export class JobTable {
     return rows.map((row) => fromRow(row));
   }
 
-  /** Applies the end of a job's lease if the lease has expired, or regardless of its time with `atOnce`. */
+  /** Handles a job's lease as lost if it has expired. With `atOnce`, it does so even if the lease has time left. */
   async expire(id: string, now: number, atOnce = false): Promise<Moved[]> {
     const where = atOnce ? 'id = :job' : 'id = :job AND lease_expires_at <= :now';
     const values = { now, job: id };
@@ -368,7 +368,10 @@ export class JobTable {
   }
 }
 
-/** Stores an engine client's report, unless the job has ended or is being cancelled. */
+/**
+ * Returns the statements that store a failure which an engine client has reported. They change nothing if the job has
+ * ended or is being cancelled.
+ */
 function failing(job: string, failure: NewFailure, now: number): Statement[] {
   const { op, code, message, fault } = failure;
   const retryable = fault !== 'input';

@@ -71,7 +71,7 @@ const MIGRATIONS: readonly ((dialect: Dialect) => readonly string[])[] = [
     'ALTER TABLE runner_jobs ADD COLUMN name TEXT',
     'ALTER TABLE runner_jobs ADD COLUMN avoid_runners TEXT',
     'ALTER TABLE runner_jobs ADD COLUMN abandon_after_sec BIGINT',
-    // The latest keepalive. Like the lease, it is in no index.
+    // The time of the job's latest keepalive. Like `lease_expires_at`, it changes often and is therefore in no index.
     'ALTER TABLE runner_jobs ADD COLUMN wanted_at BIGINT',
     `CREATE INDEX abandonable_jobs ON runner_jobs (abandon_after_sec) WHERE abandon_after_sec > 0 AND finished_at IS NULL`,
     `CREATE INDEX history_waiting ON runner_jobs ((-seq)) WHERE state = 'Queued'`,

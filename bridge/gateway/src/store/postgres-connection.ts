@@ -21,7 +21,7 @@ export interface PostgresConnection {
 
 /** One URL for each host of `postgres://user@a:5432,b:5432/name`. */
 function urlPerHost(url: string): string[] {
-  // pg verifies the certificate in all these modes, and prints a warning unless the URL says so.
+  // Replace the SSL modes that `pg` treats as `verify-full` with that name, because `pg` prints a warning otherwise.
   const explicit = url.includes('uselibpqcompat=true')
     ? url
     : url.replace(/([?&]sslmode=)(?:prefer|require|verify-ca)\b/, '$1verify-full');

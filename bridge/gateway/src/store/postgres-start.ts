@@ -80,7 +80,7 @@ async function createSchema(client: pg.Client, schema: string): Promise<void> {
     (await client.query('SELECT 1 FROM pg_namespace WHERE nspname = $1', [schema])).rowCount === 1;
   if (await exists()) return;
   await client.query(`CREATE SCHEMA ${pg.escapeIdentifier(schema)}`).catch(async (cause: unknown) => {
-    // Another gateway may have been faster.
+    // Ignore the error if another gateway has created the schema meanwhile.
     if (!(await exists())) throw cause;
   });
 }

@@ -33,7 +33,8 @@ export class PreparedClient {
     const limit = { query_timeout: withinMs };
     const all = isOne ? queries : [{ text: 'BEGIN' }, ...queries, { text: 'COMMIT' }];
     const sent = all.map((query) => this.client.query<Row>({ ...query, ...limit }));
-    // A retry must wait for all replies, so that `pg` knows what the server has prepared. The first error is the cause.
+    // Wait for all replies before throwing the first error, which caused any later ones. Otherwise a retry could start
+    // before `pg` knows which statements the server has prepared.
     await Promise.allSettled(sent);
     const results = await Promise.all(sent);
     return (isOne ? results : results.slice(1, -1)).map(({ rows }) => rows);

@@ -87,7 +87,7 @@ function codeOf(error: unknown): string | undefined {
 export function classify(cause: unknown): unknown {
   const state = codeOf(cause);
   if (state !== undefined && !PASSING.test(state)) return cause;
-  // A host name with several addresses fails with an empty message.
+  // Fall back to the error's code, because the message is empty when all addresses of a host name have failed.
   const { message, code } = cause as NodeJS.ErrnoException;
   return new DatabaseAway(`PostgreSQL: ${message || code}${state === undefined ? '' : ` (${state})`}`, { cause });
 }
@@ -137,11 +137,13 @@ export function openPostgres(url: string, schema?: string): Database {
       if (!statements.some(([text]) => BUILDS.test(text))) return await connection.run(statements);
       return (await connection.run([TAKE_TIME, ...statements], BUILT_WITHIN_MS)).slice(1);
     } catch (cause) {
-      // After a failover no connection answers. Drop them all, or each would wait for its own timeout.
+      // After a timeout, drop all connections. If the server has failed over, each would otherwise wait for its own
+      // timeout.
       const isSilent = (cause as Error).message === 'Query read timeout';
       if (isSilent || OUTDATED.test(codeOf(cause) ?? '')) breakConnections();
       const failure = classify(cause);
-      // Fail the queued writes too. Each would wait for another timeout, and delay the replies to heartbeats.
+      // After a timeout, fail the queued writes too. Each would otherwise time out in turn, and delay the replies to
+      // heartbeats.
       if (isSilent) for (const { reject } of waiting.splice(0)) reject(failure);
       throw failure;
     }
@@ -205,7 +207,8 @@ export function openPostgres(url: string, schema?: string): Database {
     run,
     checkWritable: async () => {
       await run(PROBE_WRITE).catch((cause: unknown) => {
-        // Ignore a missing privilege, which no other statement needs. Otherwise the outage would never end.
+        // Ignore a permission error, because only this probe needs to update `schema_versions`. Otherwise the gateway
+        // would treat the database as unavailable for ever.
         if (codeOf(cause) !== NOT_PERMITTED) throw cause;
       });
     },

@@ -163,7 +163,7 @@ export function moveText(event: JobEvent, where: string, set = ''): string {
   const { from, to } = moveOf(event);
   const more = isTerminal(to) ? TERMINAL : to === 'Queued' ? BACK_IN_QUEUE : '';
   const states = from.map((state) => `'${state}'`).join(', ');
-  // SQLite uses a partial index only if a statement repeats its condition word for word.
+  // Add the condition of a partial index, because SQLite uses that index only if the statement repeats it exactly.
   const index = from.includes('Queued') ? 'finished_at IS NULL' : `state IN ${HELD}`;
   // An unfinished job has a failure only if its engine client reported one. Such a job ends as Failed.
   const state = to === 'Cancelled' ? "CASE WHEN failure IS NULL THEN 'Cancelled' ELSE 'Failed' END" : `'${to}'`;

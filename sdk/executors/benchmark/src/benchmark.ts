@@ -67,8 +67,8 @@ export async function runBenchmark(
     iterations.push(output);
     freeBytes -= jsonBytes(output) + 1;
     if (error instanceof IterationTimeout) return failed(error.code, `${detail} ${error.message}`);
-    // Evict an image that the engine refuses. A crash during a load can leave it not unpacked, and every later job with
-    // that image would fail too.
+    // Evict an image that the container engine refuses to run. A crash while loading an image can leave it not
+    // unpacked, and every later job with that image would fail too.
     if (error?.code === 'container_unavailable' && statusOf(error.cause ?? {}) !== undefined)
       await host.images.evict(prepared.container.image);
     if (error !== undefined) return failed(error.code, error.code === 'timeout' ? late : error.message);

@@ -19,7 +19,7 @@ import type { Options } from './options.js';
 import { type Finding, type Passed, runTrial } from './trial.js';
 
 const POLL_MS = 5_000;
-/** The maximum wait after a failed trial. The wait doubles with each failure. */
+/** The maximum wait before another trial container is run after a failed one. The wait doubles with each failure. */
 const TRIAL_AGAIN_MS = 60_000;
 
 /** The services of one engine. They live as long as this process, even while the engine is unavailable. */
@@ -32,7 +32,10 @@ interface EngineServices {
 
 export type ReadyHost = ContainerHost & EngineServices & Passed;
 
-/** Calls `onChange` with the ready host, or the reason why there is none, after the first check and each change. */
+/**
+ * Monitors the container engine. After the first check and after each change, it calls `onChange` with the usable
+ * engine, or with the reason why benchmarks cannot run.
+ */
 export class HostWatch {
   readonly #registries: Registries;
   readonly #bySocket = new Map<string, EngineServices>();
@@ -64,7 +67,7 @@ export class HostWatch {
     await Promise.all([...this.#bySocket.values()].flatMap(({ removals, guard }) => [removals.close(), guard.stop()]));
   }
 
-  /** Repeats the trial. Resolves after any change has been reported. */
+  /** Runs the trial container again. If the outcome has changed, `onChange` is called before this resolves. */
   recheck(): Promise<void> {
     return this.#checkInTurn(true);
   }

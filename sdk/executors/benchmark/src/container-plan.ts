@@ -5,7 +5,7 @@ import type { Job } from './job.js';
 import type { Options } from './options.js';
 
 export const CONTAINER_KIND = 'benchmark';
-/** How long after its job's last deadline a container expires. Any executor may then remove it. */
+/** A container expires this many seconds after the last deadline of its job. Any executor may then remove it. */
 const SPARE_SEC = 600;
 
 /** Settings that not every engine supports. */

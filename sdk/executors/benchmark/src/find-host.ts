@@ -1,4 +1,4 @@
-/** Finds an engine that by its own report can run benchmarks, and the CPUs that they get. */
+/** Finds a container engine that reports the features which benchmarks need, and chooses the CPUs for benchmarks. */
 import { enforcementProblem } from '@reelhost/containers/enforcement';
 import { engineSockets, type FoundEngine, findEngine } from '@reelhost/containers/find';
 import { preferredCpus } from './cpus.js';
@@ -9,7 +9,10 @@ export interface ContainerHost extends FoundEngine {
   readonly cpus: readonly number[];
 }
 
-/** Finds a suitable engine without changing anything in it. @returns the host, or the reason why there is none */
+/**
+ * Finds a container engine that can enforce a benchmark's limits. It only queries the engine, and starts no container.
+ * @returns the engine with the CPUs that benchmarks may use, or a message that says why no engine is suitable
+ */
 export async function findHost(
   options: Options,
   signal: AbortSignal,

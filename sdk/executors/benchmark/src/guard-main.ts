@@ -1,6 +1,7 @@
 /**
- * Removes the executor's containers from the guard process, once the executor has ended for any reason. It uses plain
- * HTTP, because the guard's heap is too small for dockerode. The next executor removes whatever this misses.
+ * Runs in the guard process, and removes the executor's containers once the executor has ended for any reason. It calls
+ * the container engine over plain HTTP, because the guard's heap is too small for dockerode. The next executor removes
+ * any containers that remain.
  */
 import { request } from 'node:http';
 import { text } from 'node:stream/consumers';

@@ -25,11 +25,14 @@ const KILLED = 137;
 const NOT_EXECUTED = /^ERROR \(catatonit:\d+\): failed to exec pid1: (No such file)?/;
 /** The bytes reserved for the field names, numbers and truncation markers in an iteration's JSON. */
 const FRAME_BYTES = 256;
-/** The wait between disk checks, which disturb the benchmark: `factor` times a check's duration, within bounds. */
+/**
+ * The wait between checks of the container's disk use is `factor` times a check's duration, between `minMs` and
+ * `maxMs`. The checks are kept rare, because they disturb the benchmark.
+ */
 const DISK_REST = { factor: 100, minMs: 1_000, maxMs: 15_000 };
 /**
- * The largest tolerated jump of the wall clock. A larger one means that the host slept, or falsifies timings as a sleep
- * would. Under WSL the clock drifts by a few seconds.
+ * The largest tolerated jump of the wall clock during an iteration. A larger jump means that the host slept or its
+ * clock was set, and either makes the timings wrong. The tolerance is for WSL, whose clock drifts by a few seconds.
  */
 const CLOCK_STEP_MS = 5_000;
 
@@ -37,7 +40,10 @@ export interface IterationPlan {
   readonly job: Job;
   readonly container: ContainerPlan;
   readonly workingDir: string;
-  /** What is left of the time for all iterations. The job's own timeout counts from the start of this container. */
+  /**
+   * The seconds that remain of the total time for all iterations. Separately, the job's own timeout counts from the
+   * start of this iteration's container.
+   */
   readonly timeoutSec: number;
   /** The maximum size of this iteration's JSON in the result. */
   readonly maxBytes: number;
@@ -120,7 +126,10 @@ export function jsonBytes(value: unknown): number {
   return Buffer.byteLength(JSON.stringify(value));
 }
 
-/** How far the wall clock is ahead of the awake clock. It changes only if the host sleeps or its clock is set. */
+/**
+ * Returns how far the wall clock is ahead of a clock that stops while the host sleeps. The difference changes only if
+ * the host sleeps or its wall clock is set.
+ */
 function wallLeadMs(): number {
   return Date.now() - awakeClock.now();
 }
@@ -131,7 +140,8 @@ function wallLeadMs(): number {
  */
 async function watchDisk(check: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<never> {
   const { factor, minMs, maxMs } = DISK_REST;
-  // Base the wait on the faster of the last two checks, because one slow reply means a busy engine, not a large tree.
+  // Base the wait on the faster of the last two checks, because a single slow check means that the container engine was
+  // busy, not that the container has many files.
   for (let tookMs = 0, beforeMs = 0; ; ) {
     await sleep(Math.min(maxMs, Math.max(minMs, factor * Math.min(tookMs, beforeMs))), undefined, { signal });
     const from = performance.now();

@@ -10,11 +10,14 @@ import type { Options } from './options.js';
 /** Iterations are limited because they all share the size limit of one result. */
 const MAX_ITERATIONS = 1_000;
 const MAX_FILES = 255;
-/** The broker's longest timeout. */
+/** The longest job timeout that the broker accepts. */
 const MAX_TIMEOUT_SEC = 86_400;
-/** Docker's minimum. */
+/** The smallest memory limit that Docker accepts. */
 const MIN_MEMORY_BYTES = 6 * 1024 ** 2;
-/** How far a job's memory may exceed the host's. A spec names the installed memory, and the kernel reports less. */
+/**
+ * The factor by which a job's requested memory may exceed the host's. A Bencher spec states the installed memory, which
+ * is more than the kernel reports.
+ */
 const MEMORY_MARGIN = 1.1;
 
 const text = z.string().refine((value) => !value.includes('\0'), 'contains a NUL');

@@ -61,7 +61,7 @@ export const OPTIONS = {
   'ca-file': { ...SESSION_OPTIONS['ca-file'], help: 'PEM file with one more CA for registries' },
   'runtime-id': SESSION_OPTIONS['runtime-id'],
   'log-level': SESSION_OPTIONS['log-level'],
-  // `reelhost up` passes these to every built-in executor.
+  // The following options are accepted and ignored, because `reelhost up` passes them to every built-in executor.
   'state-dir': { value: 'DIR', help: 'ignored: a pause lets a running benchmark finish', read: anyText },
   priority: { value: 'P', help: 'ignored: a benchmark runs at normal priority', read: anyText },
   concurrency: { value: 'N', help: 'ignored: one job runs at a time', read: anyText },

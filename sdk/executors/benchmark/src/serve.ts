@@ -22,7 +22,9 @@ import type { Finding } from './trial.js';
 
 /** How long a benchmark may go on after SIGTERM. `reelhost up` passes its `stop_sec`. */
 const STOP_GRACE_MS = Number(process.env['REELHOST_STOP_GRACE_MS'] || 5_000);
-/** A grace period of twelve days. The SDK can add to it without exceeding the longest possible timer. */
+/**
+ * A practically endless grace period of twelve days. It is half the longest possible timer, because the SDK adds to it.
+ */
 const ENDLESS_MS = 2 ** 30;
 
 /** Resolves when a signal has ended the executor. */
@@ -53,8 +55,8 @@ export async function serve(options: Options, log: Logger): Promise<void> {
     if ('fix' in host) {
       log.warn({ event: 'container.none', reason: sentenceOf(host) }, `no benchmarks: ${sentenceOf(host)}`);
       const fault: ExecutorFault = { code: 'container_unavailable', ...host };
-      // Remove this task first. The broker may report only the first change immediately, and a bridge claims jobs as
-      // long as it sees the task.
+      // Remove the benchmark task before making the other changes. The broker may report only the first change
+      // immediately, and a bridge keeps claiming jobs as long as it sees that task.
       executor.removeTask(BENCHMARK_TASK);
       executor.setTask(EXECUTOR_FAULT_TASK, { attributes: fault, handler: () => fault });
       executor.removeTask(PREPARE_TASK);
@@ -70,7 +72,8 @@ export async function serve(options: Options, log: Logger): Promise<void> {
         ),
       });
       executor.setTask(BENCHMARK_TASK, {
-        // After a crash the broker holds the host until this registration, which follows the removal of leftovers.
+        // With `outlivesExecutor`, the broker keeps the host reserved after this executor crashes, until the task is
+        // registered again. By then the new executor has removed the leftover containers.
         attributes: { ...facts, outlivesExecutor: true },
         handler: handlerOf(log, watch, (args, context) => measure(host, args, context)),
       });
@@ -83,7 +86,8 @@ export async function serve(options: Options, log: Logger): Promise<void> {
   };
 
   const endSignals = onStopSignal((signal) => {
-    // A further signal exits without a report. That counts as a crash, and the guard removes the container.
+    // If the benchmark is already being aborted, another signal exits at once, without reporting the job's outcome. The
+    // broker treats that as a crash, and the guard process removes the container.
     if (executor.state === 'stopping' && running?.signal.aborted) process.exit(ExitCode.unexpected);
     log.info({ event: 'executor.stopping', signal });
     const interrupt = (): void =>
@@ -108,8 +112,8 @@ function sentenceOf({ message, fix }: Finding): string {
 }
 
 /**
- * Wraps `work` as a task handler. If the engine may have caused a failure, the handler repeats the trial before it
- * reports the result, so that a broken host gets no second job.
+ * Wraps `work` as a task handler. If the container engine may have caused a failure, the handler runs a trial container
+ * before it reports the result, so that a broken host gets no second job.
  */
 function handlerOf(
   log: Logger,
@@ -128,7 +132,7 @@ function handlerOf(
     try {
       const result = await work(args, context);
       settled(result.failure);
-      // Docker reports some failures of its runtime as a program that did not start.
+      // Check the engine again if a program never started, because Docker reports some runtime failures that way.
       const neverRan = result.iterations.some(({ exitCode, durationMs }) => exitCode !== 0 && durationMs === 0);
       if (neverRan || result.failure?.code === 'container_unavailable') await recheck();
       return result as unknown as JsonObject;

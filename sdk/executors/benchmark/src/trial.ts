@@ -42,7 +42,10 @@ export interface Passed {
 
 type TrialHost = ContainerHost & { readonly removals: Removals };
 
-/** Runs the trial, and then removes its containers and image. @returns the settings that work, or why none do */
+/**
+ * Runs the trial containers, and then removes them and their image.
+ * @returns the container settings that work, or the reason why none do
+ */
 export async function runTrial(host: TrialHost, options: Options, given: AbortSignal): Promise<Passed | Finding> {
   const signal = AbortSignal.any([given, AbortSignal.timeout(TRIAL_SEC * 1_000)]);
   const id = randomUUID();
@@ -123,7 +126,7 @@ async function problemOf(host: TrialHost, plan: ContainerPlan, signal: AbortSign
 }
 
 function failure({ containerMode }: ContainerHost, problem: string): Finding {
-  // Mask ids, which would make the same failure look new each time.
+  // Mask the ids in the message, because they change each time and would make a repeated failure look like a new one.
   const reason = problem
     .replace(UUID, '…')
     .replace(/[0-9a-f]{64}/g, '…')

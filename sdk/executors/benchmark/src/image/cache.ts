@@ -1,6 +1,7 @@
 /**
- * Keeps pulled images in the engine, and removes the least recently used ones above a size. An entry belongs to its
- * registry and repository, so knowing a digest does not open another project's image. Other images are never touched.
+ * Keeps pulled images in the container engine, and removes the least recently used ones when the cache is too large. A
+ * cached image is tied to its registry and repository, so a job cannot use another project's image just by knowing its
+ * digest. Images that the cache did not load are never touched.
  */
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -53,7 +54,8 @@ export class ImageCache {
       if (image === undefined) throw new TaskError('pull_failed', 'the container engine did not keep the image');
       this.log.info({ event: 'image.pulled', image: reference, bytes: image.Size });
       this.#usedAt.set(image.Id, Date.now());
-      // Also check the size that `trim` used. With the containerd store, only the image list counts unpacked layers.
+      // Also check the size from the engine's image list, which `trim` returns. With Docker's containerd store, only
+      // that size includes the unpacked layers.
       this.#checkSize((await this.trim(context.signal)).get(image.Id) ?? 0);
     }
     this.#checkSize(image.Size);
@@ -109,7 +111,8 @@ export class ImageCache {
         return await loadImage(this.host.engine, { image, repository, name, labels, onBytes }, signal);
       } catch (error) {
         failed.abort();
-        // The containerd store keeps the tag of an image that it could not unpack.
+        // Remove the failed image, because Docker's containerd store keeps the tag of an image that it could not
+        // unpack.
         await removeImage(this.host.engine, name);
         context.signal.throwIfAborted();
         if (delayMs === undefined || !(error as TaskError).retryable) throw error;

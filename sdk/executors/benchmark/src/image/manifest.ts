@@ -19,8 +19,8 @@ const manifestOrIndex = z.union([
 ]);
 const words = z.array(z.string()).nullish();
 /**
- * The only settings of an image that the engine receives. Volumes would escape the disk limit, and labels could imitate
- * ours.
+ * The only settings of an image that are passed to the container engine. The image's volumes would escape the disk
+ * limit, and its labels could imitate those of reelhost.
  */
 const runConfig = z.object({
   Entrypoint: words,
@@ -41,7 +41,10 @@ export interface ResolvedImage {
   readonly layers: readonly z.infer<typeof descriptor>[];
 }
 
-/** Follows indexes to the image for this architecture. @throws TaskError `pull_failed`, `unsupported_spec` */
+/**
+ * Resolves a reference to the image for this architecture, following any multi-platform image indexes.
+ * @throws TaskError `pull_failed`, `unsupported_spec`
+ */
 export async function resolveImage(
   repository: Repository,
   reference: string,

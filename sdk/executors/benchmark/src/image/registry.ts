@@ -114,7 +114,7 @@ async function* verified(
   } catch (cause) {
     if (cause instanceof TaskError) throw cause;
     const { message, again, detail } = asTransferError(cause, url);
-    // The origin is allowed, so the transport refuses only a name that does not resolve.
+    // The owner has allowed this origin, so `address_not_allowed` can only mean that its host name did not resolve.
     const reason = detail === 'address_not_allowed' ? `${url.hostname} was not found` : message;
     throw new TaskError('pull_failed', `the image could not be pulled: ${reason}`, { retryable: again, cause });
   }
