@@ -52,7 +52,7 @@ function manifestOf(
       const file = realpathSync(join(folder, name, 'package.json'));
       return { file, version: (JSON.parse(readFileSync(file, 'utf8')) as { version: string }).version };
     } catch {
-      // The next folder may have it.
+      // The package is not readable here, so try the next folder.
     }
   }
   return null;

@@ -21,7 +21,7 @@ export async function runCommand(argv: string[]): Promise<number> {
   };
   const program = await declare(argv[0], end, writeErr);
   try {
-    // Commander's own `help` reads only one name.
+    // Handle `help COMMAND SUBCOMMAND` here, because Commander's own `help` reads only one name.
     if (argv[0] === 'help') subcommand(subcommand(program, argv[1]), argv[2])?.help();
     await program.parseAsync(withSeparator(argv), { from: 'user' });
   } catch (error) {

@@ -16,7 +16,7 @@ const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   conformance: [],
 };
 
-/** What may follow after some words of a command line, such as "device init". */
+/** The completions that are offered after a sequence of command names, such as "device init". */
 interface CommandLevel {
   readonly path: string;
   readonly commands: ReadonlyMap<string, string>;

@@ -48,7 +48,7 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .option('--json', 'print one JSON line per job');
   withTask(submit, '[task]').action(async (task: string | undefined, operands: string[], options: SubmitOptions) => {
     if (task === undefined && options.batch === undefined) submit.error("error: missing required argument 'task'");
-    // A step may name a past time, because a script that runs again requests its steps with the same times.
+    // Reject a start time in the past, except for a step, because a script that runs again repeats its steps' times.
     for (const flag of options.step === undefined ? (['at', 'delay'] as const) : []) {
       const start = options[flag];
       if (start instanceof Date && start <= new Date())

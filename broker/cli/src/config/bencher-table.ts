@@ -6,7 +6,7 @@ const CLOUD_REGISTRY = 'https://registry.bencher.dev';
 
 const HttpUrl = z
   .url({ protocol: /^https?$/, error: 'must be an https:// or http:// URL', abort: true })
-  // The URL goes into the arguments of other processes.
+  // Reject credentials in the URL, because it is passed on command lines, which other users can read.
   .refine((text) => new URL(text).username + new URL(text).password === '', 'must not contain a user name or password');
 
 /**
@@ -54,7 +54,7 @@ export function withAbsolutePaths(table: BencherConfig, absolute: (path: string)
     ...table,
     ...(table.key_file !== undefined && { key_file: absolute(table.key_file) }),
     ...(table.ca_file !== undefined && { ca_file: absolute(table.ca_file) }),
-    // Any other relative engine is relative to the executor's working directory.
+    // Expand only `~/`. Any other relative `engine` path is relative to the executor's working directory.
     ...(table.engine?.startsWith('~/') && { engine: absolute(table.engine) }),
   };
 }

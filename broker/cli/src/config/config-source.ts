@@ -3,7 +3,7 @@
 import { statSync } from 'node:fs';
 import { readOwnedSettings } from '@reelhost/daemon/internal';
 
-/** The file behind a configuration. */
+/** The file from which a configuration was read. */
 export interface ConfigSource {
   readonly file: string;
   /** The digest of the text that the host read. Null if the file did not exist. */

@@ -24,14 +24,14 @@ const Bridge = z
     worker_name: z.string().min(1).optional(),
     pool_credential_file: z.string().min(1).optional(),
     slots: z.int().min(1).max(64).optional(),
-    /** Job types beyond those of the protocol that this gateway knows. */
+    /** Additional job types that this gateway knows, besides those that the protocol defines. */
     job_types: z.array(z.string().regex(/^[\w.-]{1,100}$/, 'must be letters, digits, "_", "-" and "."')).default([]),
     /** The owner's free-form labels, which jobs can require of a host. */
     labels: z.array(z.string().min(1)).default([]),
     ca_file: z.string().optional(),
     /** The gateway serves media files itself, at an address that is not public. */
     serves_files: z.boolean().default(false),
-    /** `idle_stop_sec` applies although the host works for a gateway. */
+    /** Whether `idle_stop_sec` stops idle executors even though the host works for a gateway. */
     standby: z.boolean().default(false),
     drain_limit_sec: z.int().min(1).max(3_600).default(120),
     args: z.array(z.string()).default([]),

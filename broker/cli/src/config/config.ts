@@ -34,7 +34,10 @@ export type UpConfig = Omit<z.infer<typeof Config>, 'state_dir' | 'socket'> & {
   readonly source?: ConfigSource;
   readonly stateDir: string;
   readonly socket: string;
-  /** The configured socket, which a logout removes. Set in a running host whose `socket` is the persistent one. */
+  /**
+   * The configured socket path, if a logout would remove it. It is set in a running host, whose `socket` is then a
+   * second path that survives a logout.
+   */
   readonly loginSocket?: string;
   /**
    * The key files of the whole configuration. Set in an on-demand host, which leaves out some tables that name them.
@@ -99,7 +102,7 @@ export function checkConfig(text: string, paths: HostPaths): UpConfig {
   const { state_dir, socket, bridge, bencher, model, notify, executor, task, watch, ...rest } = parsed.data;
   const absolute = (path: string): string => expandHome(path, dirname(file));
   const withProgram = (word: string, at: number): string => (at === 0 && word.includes('/') ? absolute(word) : word);
-  // Any other relative program of an executor is relative to its working directory.
+  // Expand only `~/` in an executor's program. Any other relative path is relative to the executor's working directory.
   const withHome = (word: string, at: number): string => (at === 0 && word.startsWith('~/') ? absolute(word) : word);
   const withWorkingDir = <Block extends ProcessConfig>(block: Block): Block =>
     block.working_dir === undefined ? block : { ...block, working_dir: absolute(block.working_dir) };
@@ -142,7 +145,7 @@ export function checkConfig(text: string, paths: HostPaths): UpConfig {
   return config;
 }
 
-/** @throws CommandError badConfig for blocks with a gateway for which this host has no token */
+/** @throws CommandError badConfig if a `[[task]]` or `[[watch]]` names a gateway for which this host has no token */
 function requireTokens(config: Record<'task' | 'watch', readonly GatewayKeys[]>, file: string): void {
   const lines = (['task', 'watch'] as const).flatMap((table) =>
     config[table].flatMap(({ gateway, token_file }, at) => {

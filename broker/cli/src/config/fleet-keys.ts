@@ -9,12 +9,14 @@ import { type OfferedArg, offeredArgsOf } from './offer-args.js';
 /** A task's name must be short enough that its op's name, which adds a prefix, has at most 64 characters. */
 const FLEET_NAME = /^[\w.:-]{1,59}$/;
 /**
- * These limits keep all offers within the ops that a bridge announces, and their arguments within the attributes of one
- * task.
+ * Limits on the offered tasks. All of them must fit into the list of ops that a bridge announces, and all their
+ * `offer_args` must fit into the attributes of one registered task.
  */
 const MAX_OFFERS = 32;
 const MAX_OFFER_ARGS_BYTES = 12_000;
-/** These keys say how a program runs, so they belong on the host that runs it. */
+/**
+ * The keys that say how a program runs. A task with `gateway` cannot have them, because another host runs its program.
+ */
 const PROGRAM_KEYS = [
   'command',
   'env',

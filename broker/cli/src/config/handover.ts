@@ -32,8 +32,8 @@ const EXECUTORS: Readonly<Record<string, () => Promise<unknown>>> = {
 export const EXECUTOR_NAMES: readonly string[] = Object.keys(EXECUTORS);
 
 /**
- * The host checks of the built-in executors. The container probe starts containers, so it runs only if `remotion` holds
- * the environment and arguments of a configured executor.
+ * Runs the built-in executors' checks of this machine. The Remotion check starts containers, so it runs only if
+ * `remotion` gives the environment and arguments of a configured Remotion executor.
  */
 export async function checkExecutors(
   env: NodeJS.ProcessEnv,
@@ -49,22 +49,22 @@ export async function checkExecutors(
   return (await Promise.all(checks)).flat();
 }
 
-/** Becomes the broker. */
+/** Runs the broker in this process. */
 export async function runBroker(argv: string[]): Promise<number> {
   return become('broker', () => import('@reelhost/broker/main'), await withStateDir(argv));
 }
 
-/** Becomes the bridge. */
+/** Runs the bridge in this process. */
 export async function runBridge(argv: string[]): Promise<number> {
   return become('bridge', () => import('@reelhost/bridge/main'), await withStateDir(argv));
 }
 
-/** Becomes the gateway. Its state has a folder of its own. */
+/** Runs the gateway in this process. By default, its state is in the subfolder `gateway` of the state directory. */
 export async function runGateway(argv: string[]): Promise<number> {
   return become('gateway', () => import('@reelhost/gateway/main'), await withStateDir(argv, 'gateway'));
 }
 
-/** Becomes a built-in executor. @throws CommandError usage: there is none of that name */
+/** Runs the named built-in executor in this process. @throws CommandError usage for an unknown name */
 export function runExecutor(name: string, argv: string[]): Promise<number> {
   // The command executor is not in `EXECUTORS`, because a `[[task]]` starts it, never an `[[executor]]`.
   if (name === 'command') return become('executor command', () => import('@reelhost/executor-command/main'), argv);
@@ -78,7 +78,7 @@ export function runExecutor(name: string, argv: string[]): Promise<number> {
   return become(`executor ${name}`, load, argv);
 }
 
-/** Adds the default state directory of all commands when the command line names none. */
+/** Adds `--state-dir` with `folder` inside the default state directory, unless the command line has that flag. */
 async function withStateDir(argv: string[], folder = '.'): Promise<string[]> {
   if (argv.some((word) => word === '--state-dir' || word.startsWith('--state-dir='))) return argv;
   const { defaultStateDir } = await import('./paths.js');
@@ -100,7 +100,8 @@ async function become(what: string, load: () => Promise<unknown>, argv: string[]
     makePrivateFolder(dirname(socket));
   }
   process.title = `reelhost ${what}`;
-  // The broker must outlast the executors, to record their last reports.
+  // If `up` dies, the broker decides itself when to stop, because it must outlast the executors to record their last
+  // reports.
   const orphaned = what === 'broker' ? parentGone() : undefined;
   if (orphaned === undefined) watchParentPipe();
   const daemon = (await load().catch(explain)) as Partial<DaemonModule>;

@@ -7,7 +7,7 @@ import { Argument, Executor } from './work-tables.js';
 
 const Url = z
   .url({ protocol: /^https?$/, error: 'must be an address such as http://127.0.0.1:11434', abort: true })
-  // The URL goes into the arguments of the bridge.
+  // Reject anything that may hold a secret, because the URL is passed on the bridge's command line.
   .refine((text) => !/[?#]/.test(text) && !new URL(text).username && !new URL(text).password, {
     error: 'must not contain a user name, a password or a query; put a key in a file and name that in api_key_file',
   });

@@ -7,7 +7,9 @@ import { nearest } from '@reelhost/daemon/nearest';
 import { parse } from 'smol-toml';
 import { z } from 'zod';
 
-/** The limit counts characters, which have up to four bytes each. Linux allows 128 KiB in one argument. */
+/**
+ * The highest `max_length`, in characters. A character has up to four bytes, and Linux allows 128 KiB in one argument.
+ */
 const MAX_TEXT_LENGTH = 16_384;
 const KINDS =
   'must be a list such as ["eng", "deu"], a range such as { min = 1, max = 250 }, or text such as { max_length = 200 }';
@@ -33,7 +35,7 @@ const Range = z
     }),
   );
 
-/** The component `offers` checks a pattern's syntax, so that no command has to load the matcher. */
+/** A regular expression. The `offers` component checks its syntax later, so that no command has to load the matcher. */
 const Pattern = z.string('must be a regular expression in quotes');
 
 const Text = z

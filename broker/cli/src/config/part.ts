@@ -47,15 +47,18 @@ export interface PartPlan {
   readonly executor?: string;
   /** The rules that the broker enforces for this executor. A change needs no restart. */
   readonly rules?: ExecutorPolicy;
-  /** The second path of the executor's socket, which a logout removes. Only an owner's executor can have one. */
+  /**
+   * A second path to the executor's socket, which disappears when the user logs out. Only an owner's executor can have
+   * one.
+   */
   readonly loginSocket?: string;
   /** The variables that `pass_env` and `allow_env` name. */
   readonly variables?: readonly PartVariable[];
 }
 
 /**
- * A variable that a component's configuration names. `name` comes last, because in a status file the redaction of
- * secrets would remove whatever follows `"API_KEY",`.
+ * An environment variable that a component's configuration names. `name` must be the last field, because the redaction
+ * of secrets in a status file would remove whatever follows `"API_KEY",`.
  */
 export interface PartVariable {
   /** Whether the component gets this variable from the environment of `up`. */
@@ -78,13 +81,13 @@ export const SHARED_PART = 'tasks';
 /** A component's plan together with its current state. */
 export interface PartView extends PartPlan {
   readonly state: PartState;
-  /** The socket path that the component's latest process got, if its socket has two paths. */
+  /** The socket path that was passed to the component's latest process. Set only if the socket has two paths. */
   readonly socket?: string | undefined;
   /** Set for a resident executor. */
   readonly ids?: Pick<ExecutorPolicy, 'resident_id' | 'start_id'>;
 }
 
-/** A flag with its value; nothing without a value. */
+/** Returns a flag and its value as arguments, or no arguments if the value is undefined. */
 export function flag(name: string, value: string | number | boolean | undefined): string[] {
   return value === undefined ? [] : [name, String(value)];
 }

@@ -58,8 +58,8 @@ export function socketInHome(env: NodeJS.ProcessEnv = process.env): string | und
 /** The paths of a host that may be running. */
 export interface RunningHost extends HostPaths {
   /**
-   * The socket path that users and other programs know. `socket` is a persistent path if a logout would remove this
-   * one.
+   * The socket path that users and other programs know. If a logout would remove this path, `socket` holds a second
+   * path that survives the logout.
    */
   readonly publicSocket: string;
   /** A hint about a likely mistake, to show if no host runs at these paths. */
@@ -80,20 +80,21 @@ export function runningHost(options: PathOptions, env: NodeJS.ProcessEnv = proce
   const user = env['SUDO_USER'];
   const isElsewhere = user !== undefined && isSystem() && !existsSync(paths.stateDir);
   const hint = isElsewhere ? `root has no host; to reach that of ${user}, run this without sudo` : null;
-  // After a logout, one host can borrow the default socket path of another. Return an unused path then, so that the
-  // wrong host does not answer.
+  // After a logout, another host may be listening on this host's default socket path. Return an unused path then, so
+  // that the command does not reach the wrong host.
   const isLent = !isNamed && isSocketBorrowed(socket) && (noted !== null || paths.stateDir !== defaultStateDir({}));
   return { ...paths, socket: isLent ? `${socket}.none` : socket, publicSocket, hint };
 }
 
 /**
- * Prefers the persistent socket, but only while its recorded process lives, because another broker may have replaced
- * that one.
+ * Returns the socket path that survives a logout if the broker that recorded it is still alive, and otherwise the usual
+ * path. Once that broker has ended, another broker may be listening on the recorded path.
  */
 function bestSocket({ socket, lasting }: BrokerAddressFile): string {
   if (!lasting || !existsSync(lasting.socket) || processMark(lasting.pid) !== lasting.mark) return socket;
   try {
-    // If the broker has a `/tmp` of its own, ours may hold the dead socket of an earlier host.
+    // Check that this process and the broker see the same file. If the broker has a private `/tmp`, the path may lead
+    // this process to the dead socket of an earlier host.
     const [ours, its] = [statSync(lasting.socket), statSync(`/proc/${lasting.pid}/root${lasting.socket}`)];
     return ours.dev === its.dev && ours.ino === its.ino ? lasting.socket : socket;
   } catch {

@@ -18,7 +18,7 @@ const Resource = z.unknown().transform((value, context): number | readonly strin
   return value as number | readonly string[];
 });
 
-/** A count or the names of the units, by resource. */
+/** The `[resources]` table, which gives each resource a count or a list of unit names. */
 export const Resources = z.record(
   z.string().regex(RESOURCE_NAME, 'must be up to 64 letters, digits, ".", "_" and "-"'),
   Resource,
@@ -26,7 +26,7 @@ export const Resources = z.record(
 
 export type ResourceTable = z.infer<typeof Resources>;
 
-/** The table as the broker reads it. */
+/** Converts `[resources]` to the form that it has in the broker's policy. */
 export function resourcePolicy(table: ResourceTable): Pick<HostPolicy, 'resources' | 'units'> {
   const resources: Record<string, number> = {};
   const units: Record<string, readonly string[]> = {};
@@ -59,7 +59,10 @@ export function placeholderProblem(templates: readonly string[], table: Resource
   return undefined;
 }
 
-/** Why a variable of an `[[executor]]` cannot mean what it says, or undefined. */
+/**
+ * Returns an error if a variable of an `[[executor]]` has a `{uses.…}` placeholder for named units, which differ from
+ * job to job. Otherwise it returns undefined.
+ */
 export function processVariableProblem(value: string, table: ResourceTable): string | undefined {
   const meant = jobPlaceholdersOf([value]).find((name) => {
     const found = readJobPlaceholder(name);

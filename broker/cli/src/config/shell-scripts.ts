@@ -6,7 +6,10 @@ import type { TaskConfig } from './work-tables.js';
 export const SHELL = /^(?:a|ba|da|k|mk|z)?sh$/;
 const OPTION_WITH_VALUE = /^(?:[-+][a-zA-Z]*[oO]|--rcfile|--init-file)$/;
 
-/** One warning for each such task. Other placeholders get none, because their values may be meant as code. */
+/**
+ * Returns a warning for each task that has a file's placeholder inside the script of `sh -c`. Other placeholders cause
+ * no warning, because their values may be meant as code.
+ */
 export function shellScriptWarnings(tasks: readonly TaskConfig[]): { message: string; fix: string }[] {
   return tasks.flatMap(({ name, command, inputs = [] }) => {
     const shellAt = command.findIndex((word) => SHELL.test(basename(word)));

@@ -19,7 +19,7 @@ import type { TaskConfig } from './work-tables.js';
 /** This folder must be hidden explicitly, because every sandbox shows `/etc`. */
 const SYSTEM_CONFIG_FOLDER = '/etc/reelhost';
 
-/** The parts of a configuration that a sandbox must know. Its paths are absolute. */
+/** The settings that are needed to build a sandbox. All paths in them are absolute. */
 interface SandboxHost {
   readonly file: string;
   readonly source?: { readonly file: string };
@@ -36,7 +36,7 @@ interface SandboxHost {
 
 type Files<Key extends string> = { readonly [Each in Key]?: string | undefined };
 
-/** Undefined for a task without a sandbox. */
+/** Returns the sandbox settings of a task, or undefined if the task has no sandbox. */
 export function sandboxOf(block: TaskConfig, host: SandboxHost): TaskSandbox | undefined {
   if (!block.sandbox) return undefined;
   const folder = dirname(fileOf(host));
@@ -44,7 +44,7 @@ export function sandboxOf(block: TaskConfig, host: SandboxHost): TaskSandbox | u
     SYSTEM_CONFIG_FOLDER,
     basename(folder) === 'reelhost' ? folder : undefined,
     join(folder, 'senders'),
-    // The executors' own sockets lie beside the main one.
+    // Hide the whole folder of the broker's socket, because the executors' own sockets are in it too.
     dirname(host.socket),
     host.loginSocket && dirname(host.loginSocket),
     lastingSocketFolder(),

@@ -3,12 +3,12 @@
  * curly quotes, and the fence of a code block. Text between straight quotes stays as it is.
  */
 
-// The closing quote is optional, because otherwise each unclosed quote in a long line would scan to the line's end
-// again.
+// Matches quoted text and comments, which stay, and unusual spaces and curly quotes, which are replaced. A closing
+// straight quote is optional, or each unclosed quote in a long line would scan to the line's end again.
 const QUOTED_OR_ODD =
   /"(?:\\.|[^"\\\n])*"?|'[^'\n]*'?|#.*|[\u00a0\u2007\u202f\u3000]|[\u201c-\u201f]([^\u201c-\u201f\n]*)[\u201c-\u201f]/g;
 
-/** Returns the text with those changes undone. Line numbers stay the same. */
+/** Repairs the line endings, spaces, quotes and code fences of a pasted text. Line numbers stay the same. */
 export function asMeant(text: string): string {
   return text
     .replace(/\r\n?/g, '\n')

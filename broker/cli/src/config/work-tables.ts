@@ -36,7 +36,7 @@ const STOP_SIGNAL = `must be one of "${TASK_STOP_SIGNALS.join('", "')}"`;
 const NO_STOP_SIGNAL = 'applies only to a [[task]]; an executor gets SIGTERM when its stop_sec begins';
 const OWN_CONCURRENCY =
   'an executor with a command sets its slots itself, as in Executor(max_concurrency=4); remove this key, or use count for more processes';
-/** Why `stop_signal` cannot stand beside each of these keys. */
+/** The keys that cannot be combined with `stop_signal`, each with the reason. */
 const STOP_SIGNAL_CONFLICTS = [
   ['sandbox', 'a sandbox discards what an interrupted job has saved'],
   ['gateway', 'the program runs on another host'],
@@ -99,8 +99,8 @@ export const Executor = z
     concurrency: z.int().min(1).max(64).optional(),
     max_silence_sec: z.int().min(1).max(DAY_SEC).optional(),
     /**
-     * Whether only the owner can open the executor's socket. By default, that holds only where the broker cannot look
-     * up users.
+     * Whether only the owner can open the executor's socket. By default, the socket is private only on systems where
+     * the broker cannot find out which user has connected.
      */
     private_socket: z.boolean().optional(),
     /** The executor's tasks that the host's gateway may run. */

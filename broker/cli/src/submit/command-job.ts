@@ -56,7 +56,8 @@ export function commandOf(
     throw new CommandError(ExitCode.usage, 'set variables before "reelhost", or with --env NAME=VALUE');
   if (!existsSync(cwd)) throw new CommandError(ExitCode.usage, 'the name of the current folder is not UTF-8');
   const problem = whyNoProgram(program, env);
-  // The program may be missing, because a dependency may build it, and a replayed step does not need it.
+  // Allow a missing program with `--after` or `--step`, because a dependency may build it, and a replayed step does not
+  // run it.
   const mayBeAbsent = (flags.after ?? flags.step) !== undefined && !/[|&;<>]|^[^/]*\s/.test(program);
   if (problem !== null && !mayBeAbsent) throw new CommandError(ExitCode.usage, `${problem}${adviceFor(program)}`);
   if (problem !== null && flags.after !== undefined) warn(`warning: for now, ${problem}`);
@@ -111,7 +112,8 @@ export async function serveCommands(client: BrokerClient, flags: CommandFlags): 
     await askUpWithLongTimeout(stateDir, up, { type: 'replan' });
     if (!isPlanned()) throw new CommandError(ExitCode.badConfig, 'this host has [commands] enabled = false');
   }
-  // A step must not wait for the slot that its script holds.
+  // Exempt a step from `[commands] concurrency`, because it would otherwise wait for the slot that its own script
+  // holds.
   const isUnlimited = Object.keys(flags.uses ?? {}).length > 0 || stepOf(flags)?.parent !== undefined;
   return isUnlimited ? COMMAND_TASKS.withUses : COMMAND_TASKS.plain;
 }

@@ -1,6 +1,7 @@
 /**
  * Reads the file of `submit --batch`, as xargs would. The words of each line are appended to the command, if there is
- * one. If the command has `{}`, the whole line replaces that instead. Quotes work as in a shell, but nothing is expanded.
+ * one. If the command contains `{}`, the whole line replaces the `{}` instead. Quotes work as in a shell, but nothing
+ * is expanded.
  */
 import { CommandError, usage } from '../exit-codes.js';
 import { filledLines } from './arguments.js';

@@ -3,7 +3,7 @@ import { basename } from 'node:path';
 import { fieldsOf, textOf } from '../core/json-fields.js';
 import type { Input } from './order-writer.js';
 
-/** Returns undefined unless the job runs on a fleet (`isSent`), or comes from a line of `--batch`. */
+/** Returns a default name if the job runs on a fleet (`isSent`) or comes from a line of `--batch`, else undefined. */
 export function defaultJobName(task: string, { args, lineText }: Input, isSent: boolean): string | undefined {
   const name = isSent ? sentJobName(task, args.value()) : undefined;
   if (lineText === undefined || name?.includes(basename(lineText), task.length)) return name;

@@ -55,7 +55,10 @@ async function unitFault(
   return `{uses.${name}}: the job would not hold ${name}; add --uses ${shellWord(name)}`;
 }
 
-/** Whether the host's policy gives the task this resource. An unreadable policy counts as yes; the executor decides. */
+/**
+ * Whether the host's policy gives the task this resource. True if the policy is unreadable, which leaves the check to
+ * the executor.
+ */
 function mayTaskUse(stateDir: string, task: string, name: string): boolean {
   try {
     const { tasks } = JSON.parse(readFileSync(join(stateDir, HOST_FILES.brokerPolicy), 'utf8'));

@@ -64,7 +64,7 @@ export function warnOfOtherValues({ up, parts }: TaskFacts, brought: readonly st
   const ofHost = hostValues(up);
   const differs = (name: string): boolean => {
     if (ofHost === undefined) return isOnDemand;
-    // The values of a host that the owner has started are intended, so a variable that is unset here is no mismatch.
+    // If the owner started the host, its values are intended, so a variable that is unset in this shell is no mismatch.
     return (isOnDemand || ownValue(name) !== null) && ownValue(name) !== (ofHost.get(name) ?? null);
   };
   const warnings = asked.flatMap(({ part, names }) => {

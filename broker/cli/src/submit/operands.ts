@@ -55,7 +55,7 @@ function readPairs(task: string, words: readonly string[], hasLines: boolean): B
   }
   return (facts) => {
     warnOfUnused(task, [...members.keys()], facts);
-    // On a fleet a bare value is the file, also for a task that can do without one.
+    // For a task that is sent to a fleet, a value without `key=` always fills `file`, even if `file` is optional.
     const open = (facts.isSent === true ? ['file'] : facts.required).filter((name) => !members.has(name));
     if (bare.length > 1 || (bare.length === 1 && open.length !== 1))
       throw usage(facts.warning ?? askForNames(task, open));

@@ -1,6 +1,7 @@
 /**
  * Writes the orders of one `submit`. The content is written once, under an id that is never enqueued, and each job gets
- * hard links. An id is claimed before its first file exists, so the broker removes what a killed `submit` leaves.
+ * hard links to it. Each id gets a claim file before any other file, so that the broker can remove what a killed
+ * `submit` leaves behind.
  */
 import { randomBytes } from 'node:crypto';
 import { copyFileSync, existsSync, linkSync, rmSync, statSync } from 'node:fs';
@@ -34,14 +35,14 @@ export interface Order {
   readonly stdin: AsyncIterable<Buffer> | undefined;
 }
 
-/** The parts of an order that one job of a batch has for itself, in place of the shared files. */
+/** The parts of an order that are specific to one job of a batch, and replace the files that the batch shares. */
 type OwnOrder = Required<Pick<Order, 'command'>> & Partial<Pick<Order, 'environment'>>;
 
 /** One job of a `submit`. */
 export interface Input {
   readonly args: RawJson;
   readonly line?: number;
-  /** The text of that line, for a task with `--batch`. */
+  /** The text of the job's line in the file of `--batch`, if the job is a task's. */
   readonly lineText?: string;
   readonly own?: OwnOrder;
 }
@@ -63,7 +64,7 @@ export function openOrders(stateDir: string): void {
   openClaims(stateDir);
 }
 
-/** Enqueues a job. The function calls `discardOrder` if the broker has answered with another job. */
+/** Enqueues a job. It calls `discardOrder` if the broker has returned an existing job, as for a replayed step. */
 type Enqueue<T> = (id?: string, discardOrder?: () => void) => Promise<T>;
 
 /** Calls `enqueue` for one job, with the id of the job's order if it has one. A schedule passes its own `orderId`. */
@@ -128,7 +129,7 @@ class OrderWriter {
       claim.release();
       return job;
     } catch (error) {
-      // If the job may exist, keep its claim. The broker decides about the order after this process has ended.
+      // Keep the claim file if the job may exist. After this process has ended, the broker keeps or removes the order.
       if (!isSent || (error instanceof BrokerError && !UNKNOWN_OUTCOME_CODES.test(error.code))) this.#drop(claim);
       throw error;
     }

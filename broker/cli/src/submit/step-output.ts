@@ -29,11 +29,14 @@ import { printNotice } from '../terminal/terminal.js';
 const POLL_MS = 50;
 const USE_A_FILE = 'let it write large output to a file';
 const LINE_FEED = 10;
-/** The read position is stored only from this size on, because the writer removes no smaller piece to free space. */
+/**
+ * The read position is stored only after this many bytes, because the executor removes no smaller piece of output to
+ * free disk space.
+ */
 const NOTED_FROM_BYTES = 65_536;
 /**
- * The size assumed for a gap of unknown size. It puts the read position beyond any output, so the writer does not wait
- * for this reader.
+ * The size assumed for a gap of unknown size. It puts the stored read position beyond any output, so that the executor
+ * that writes the output does not wait for this reader.
  */
 const UNKNOWN_GAP_BYTES = 2 ** 48;
 
@@ -49,7 +52,7 @@ interface Stdout {
 
 export class StepOutput {
   readonly #folder: string;
-  /** The runs whose standard output is passed on as it is read. */
+  /** The number of the run whose standard output is copied as it is read, or `all` for every run. */
   #passed: number | 'all' | undefined;
   #run = 0;
   /** The bytes read from both streams in the current run. Gaps count too; see `UNKNOWN_GAP_BYTES`. */
@@ -90,12 +93,15 @@ export class StepOutput {
     }
   }
 
-  /** Removes output that cannot be replayed. It has no other reader, and the script's next step may need the space. */
+  /**
+   * Removes the job's output if it cannot be replayed. Nobody else reads it, and the script's next step may need the
+   * disk space.
+   */
   #free(): void {
     try {
       freeUnreplayable(this.#folder, this.handle.jobId);
     } catch {
-      // The broker frees it when the script has ended.
+      // Ignore the error, because the broker removes this output when the script has ended.
     }
   }
 
@@ -161,7 +167,8 @@ export class StepOutput {
   async #show(part: OutputPart): Promise<void> {
     if (part.kind === 'run') this.#readBytes = 0;
     else this.#readBytes += part.kind === 'bytes' ? part.bytes.length : (part.bytes ?? UNKNOWN_GAP_BYTES);
-    // Store the position first, because these bytes are safe in memory, and the write may block for long.
+    // Store the read position before printing, because these bytes are already in memory, and printing may block for
+    // long.
     if (this.#readBytes >= NOTED_FROM_BYTES)
       writeReadPosition(this.#folder, this.handle.jobId, this.#run, this.#readBytes);
     await this.#pass(part);
@@ -182,8 +189,8 @@ export class StepOutput {
   }
 
   /**
-   * Whether a gap in an ended job's output affects only standard error. If standard output is lost, the job is marked
-   * as unreplayable, or the gap has no size.
+   * Whether a gap in an ended job's output affects only standard error. A loss of standard output would show as a gap
+   * without a size, or would have marked the job as unreplayable.
    */
   #isInStderrOnly({ bytes }: { readonly bytes?: number }): boolean {
     return bytes !== undefined && !isUnreplayable(this.#folder, this.handle.jobId);

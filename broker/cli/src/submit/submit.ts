@@ -23,7 +23,7 @@ import { readSubmission, type SubmissionFlags } from './submission.js';
 import { awaitStep, enqueueStep } from './submit-step.js';
 import { withTaskHostOnDemand } from './task-host.js';
 
-/** How many jobs are sent at once, so that they can share a commit. */
+/** How many jobs are sent at once, so that the broker can store them in one journal transaction. */
 const AT_ONCE = 64;
 /** How long the broker may take to confirm the jobs already sent, after Ctrl-C or SIGTERM. */
 const INTERRUPTED_REPLY_MS = 25_000;
@@ -56,7 +56,7 @@ export function submitTask(
     }
     const { task, inputs, order, warning, demands, isSent } = submission;
     const client = await openHost();
-    // The folder and umask of a command are in its order.
+    // Leave out the working directory and umask for a queued command, because its order already holds them.
     const request = {
       ...(await jobOptions(client, options)),
       ...(!(order && isCommandTask(task)) && submitter(client)),

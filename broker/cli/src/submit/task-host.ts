@@ -67,7 +67,7 @@ export async function openTaskHost(options: HostChoice): Promise<BrokerClient> {
 function warnOfOtherConfig(stateDir: string, wanted: string): void {
   const up = readUpStatus(stateDir);
   if (up?.source === undefined || !isUpAlive(up)) return;
-  // After `up --config FILE`, nobody expects the default file.
+  // Do not warn about the default file if the user started the host, because `up --config FILE` is a deliberate choice.
   const isExpected = Boolean(process.env['REELHOST_CONFIG']) || (up.config === LOCAL_HOST && existsSync(wanted));
   const real = (file: string): string => (existsSync(file) ? realpathSync(file) : file);
   if (!isExpected || real(up.source.file) === real(wanted)) return;
@@ -118,7 +118,8 @@ export async function withTaskHostOnDemand<T>(
  * the task is a `[[task]]`.
  */
 export async function lookUpTask(client: BrokerClient, task: string, awaitsAny = true): Promise<TaskFacts> {
-  // On a slow disk, a broker listens long after its executors have started, and its replies to them are late too.
+  // Track when the broker began to listen and how long its replies take. Both extend the wait, because on a slow disk
+  // they delay the executors' registration.
   let listensSince: number | undefined;
   let repliesMs = 0;
   for (const askedAt = Date.now(); ; await wait(POLL_MS)) {

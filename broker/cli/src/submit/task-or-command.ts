@@ -15,7 +15,9 @@ import { type CommandFlags, SHELL_TEXT, whyNoProgram } from './command-job.js';
 import { type EnvFlags, namesOf } from './job-variables.js';
 import { lookUpTask, type TaskFacts } from './task-host.js';
 
-/** These flags were added together with commands or later, so no older script uses them. */
+/**
+ * The flags that are no older than `submit -- COMMAND`. A script that uses one cannot rely on the old `-- TASK` form.
+ */
 const NEW_FLAGS = ['stdin', 'follow', 'at', 'runIf', 'outputs', 'noOutputs', 'mergeOutput'] as const;
 /** Matches a versioned task name, such as `acme.transcribe.v1`. */
 const VERSIONED_KEY = /^[\w.-]+\.v\d+$/;

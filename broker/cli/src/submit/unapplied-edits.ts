@@ -11,7 +11,8 @@ import { LOCAL_HOST } from '../config/local-host-config.js';
 import type { TaskFacts } from './task-host.js';
 
 export async function warnOfUnappliedEdits({ up, parts, isNamed }: TaskFacts): Promise<void> {
-  // An unknown task has its own advice to reload. The jobs of a stopping host wait for a start that reads both files.
+  // Skip an unknown task, whose own warning advises a reload. Skip a stopping host too, because its next start reads
+  // the configuration and the scripts again.
   if (!isNamed || up === null || up.stopping === true || !isUpAlive(up)) return;
   // No warning is printed inside a job, so do not wait for these files there.
   if (enclosingJob() !== undefined) return;

@@ -19,7 +19,7 @@ export function formatSize(bytes: number): string {
   return `${size < 10 ? Math.round(size * 10) / 10 : Math.round(size)} ${['', 'kB', 'MB', 'GB'][power]}`;
 }
 
-/** "256 MiB", "1.5 GiB". */
+/** Formats a size in binary units, as in "256 MiB" or "1.5 GiB". */
 export function formatBytes(bytes: number): string {
   const [size, unit] = bytes < 1024 ** 3 ? [bytes / 1024 ** 2, 'MiB'] : [bytes / 1024 ** 3, 'GiB'];
   return `${Math.round(size * 10) / 10} ${unit}`;

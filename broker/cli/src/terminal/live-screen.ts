@@ -4,7 +4,7 @@
  */
 import { printable, widthOf } from './terminal.js';
 
-/** The alternate screen, no cursor, no line wrap, bracketed paste. */
+/** Switches to the alternate screen, hides the cursor, turns off line wrapping, and turns on bracketed paste. */
 const BEGIN = '\u001b[?1049h\u001b[?25l\u001b[?7l\u001b[?2004h';
 const END = '\u001b[?2004l\u001b[?7h\u001b[?25h\u001b[?1049l';
 const [CTRL_C, CTRL_D, CTRL_Z] = ['\u0003', '\u0004', '\u001a'];

@@ -9,7 +9,7 @@ import { withoutFigures, withShortIds } from './wait-reasons.js';
 /** Without a terminal a line is written this often. */
 const PRINT_EVERY_MS = 30_000;
 const BAR = 20;
-/** Keeps the hint in one place while the figures change. */
+/** The width to which the text is padded, so that the hint after it does not move while the figures change. */
 const PADDED_WIDTH = 60;
 
 /** A line on standard error that is redrawn in place. Without a terminal, a plain line is printed periodically. */
@@ -52,14 +52,17 @@ export class ProgressLine {
     this.#draw(text, PADDED_WIDTH);
   }
 
-  /** Shows a sentence in place of the bar. Without a terminal, one of the same `kind` as the last is left out. */
+  /**
+   * Shows a sentence in place of the bar. Without a terminal, it is skipped if the previous sentence had the same
+   * `kind`.
+   */
   note(sentence: string, kind: string): void {
     if (this.#redraws) this.#draw(`${this.name}${this.afterName}${sentence}`);
     else if (kind !== this.#noted) printNotice(`${this.name}${this.afterName}${sentence}`);
     this.#noted = kind;
   }
 
-  /** The hint is shown whole or not at all. */
+  /** Draws the line. The hint at its end is left out if it does not fit completely. */
   #draw(text: string, paddedWidth = 0): void {
     const columns = (process.stderr.columns || 80) - 1;
     const hint = `  ${this.hint}`;
@@ -79,7 +82,7 @@ export class ProgressLine {
     process.stderr.write(this.#drawn);
   }
 
-  /** Leaves an empty line for other text. */
+  /** Erases the progress line, so that other text can be printed in its place. */
   clear(): void {
     if (this.#redraws) process.stderr.write('\r\u001b[K');
   }

@@ -21,7 +21,7 @@ type ShownPace = {
   readonly time: string | undefined;
 };
 
-/** `████████░░░░`; empty for an unknown share. */
+/** Draws a bar such as `████████░░░░`, which is empty if the percentage is unknown. */
 export function progressBar(percent: number | null, width: number): string {
   const full = Math.round(((percent ?? 0) / 100) * width);
   return `${'█'.repeat(full)}${'░'.repeat(width - full)}`;

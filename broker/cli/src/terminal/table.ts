@@ -2,7 +2,7 @@
 import { cellsOf, firstCells, lastCells, padCells } from './cells.js';
 
 const MAX_COLUMN_WIDTH = 30;
-/** What a slice inside a surrogate pair leaves. */
+/** Matches the lone surrogate at the start of a text that was sliced in the middle of a surrogate pair. */
 const HALF_PAIR = /^\p{Surrogate}/u;
 /** The maximum length of a job's title in a heading or a sentence. A command line can be far longer. */
 export const TITLE_CHARS = 200;

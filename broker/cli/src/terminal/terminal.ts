@@ -8,7 +8,10 @@ import { cellsOf, firstCells } from './cells.js';
 
 /** Control characters, and the marks that turn the direction of text or break a line. */
 const OBEYED = /[\p{Cc}\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/gu;
-/** Marks the beginning of a colour until a line is written. It is random, so text from outside cannot contain it. */
+/**
+ * A marker that stands for the start of a colour code until the line is written. It is random, so that untrusted text
+ * cannot contain it.
+ */
 const STYLE = `\u0000${Math.random()}`;
 
 type Paint = (text: string) => string;
@@ -87,8 +90,8 @@ interface Width {
 }
 
 /**
- * Matches a suggested command, from a program's name at the start of a clause or a colour to the clause's end outside
- * single quotes.
+ * Matches a shell command that a message suggests. The command begins with a known program's name, at the start of a
+ * clause or after a colour code. It runs to the end of the clause, ignoring punctuation inside single quotes.
  */
 const SUGGESTED_COMMAND =
   /(?<=^|[:;] |["(]|\[\d+m)((?:reelhost(?= (?!is )[a-z])|chmod|chown|loginctl|rm|sudo|systemctl) (?:'[^']*'|\\'|[^';,")\\]+|,(?! ))+)/;
@@ -109,7 +112,7 @@ export function folded(text: string, indent: number, stream: Width = process.std
   return foldedWords(words, (stream.columns || COLUMNS) - indent);
 }
 
-/** Fills lines of `columns` cells, or 20 if that is more. A wider word gets a line of its own. */
+/** Wraps words into lines that are `columns` cells wide, but at least 20. A wider word gets a line of its own. */
 export function foldedWords(words: readonly string[], columns: number): string[] {
   const width = Math.max(20, columns);
   const lines: string[] = [];
@@ -121,7 +124,7 @@ export function foldedWords(words: readonly string[], columns: number): string[]
   return lines;
 }
 
-/** The cells of a line, without its colours. */
+/** Returns the width of a line in terminal cells, not counting its colour codes. */
 export function widthOf(text: string): number {
   const parts = text.split(STYLE).map((part, at) => cellsOf(part.slice(at === 0 ? 0 : part.indexOf('m') + 1)));
   return parts.reduce((sum, width) => sum + width, 0);
@@ -139,7 +142,7 @@ export function fitted(line: string, stream: Width): string {
   return [head + first, ...rest.map((part) => ' '.repeat(indent) + part)].map((part) => printable(part)).join('\n');
 }
 
-/** Writes the answer. Each argument is one line. */
+/** Prints a command's answer to standard output. Each argument is one line. */
 export function print(...lines: readonly string[]): void {
   process.stdout.write(lines.map((line) => `${fitted(line, process.stdout)}\n`).join(''));
 }

@@ -1,6 +1,6 @@
 /** Shortens the broker's reasons for a wait, for one line of a terminal. */
 
-/** What to show of an id in a reason. */
+/** Returns the form in which a job's id is shown in the reason for a wait. */
 export type NamedIdFormat = (job: { readonly id: string }) => string;
 
 const NAMED_JOB = /(jobs? |, )([0-9a-f]{32})\b(?! has ended without a report)/g;
@@ -11,9 +11,9 @@ export function idsIn(message: string): string[] {
 }
 
 /**
- * Shortens the job ids in a reason so that the cause fits on the line, and replaces the names of internal tasks. A job
- * that has ended without a report keeps its whole id, because Tay's clients let the broker make ids, whose first 8
- * characters are the same for 65 s.
+ * Shortens the job ids in the reason for a wait so that it fits on a line, and replaces the names of internal tasks.
+ * The id in "job ID has ended without a report" stays whole. Such a job may come from a Tay client, which lets the
+ * broker generate ids, and their first 8 characters stay the same for 65 s.
  */
 export function withShortIds(message: string, formatId?: NamedIdFormat): string {
   return message

@@ -18,7 +18,8 @@ export async function failedJobName(
   const read = async (): Promise<void> => {
     job = (await findEntries(client, selected.id)).find(({ id }) => id === selected.id) ?? selected;
   };
-  // Do not read a job whose dependency failed. It has not run, and a request for each of a batch would slow the broker.
+  // Do not read a job whose dependency failed. It has not run, and one request per job of a batch would slow the
+  // broker.
   const isDependent = outcome.state !== 'completed' && outcome.error.type === 'dependency_failed';
   if (selected.endedAt === null && !isDependent)
     await untilEnd(read(), undefined, ANSWER_WITHIN_MS).catch(() => undefined);

@@ -36,7 +36,7 @@ export class Failures {
     });
     const removed = jobs.filter((job) => job === undefined).length;
     const doneNotFound = done - jobs.filter((job) => job?.state === 'done').length;
-    // A removed job's task, name and age are unknown, so it matches only if all jobs do.
+    // A removed job's task, name and age are unknown, so it counts only if the filter selects by none of them.
     const matchesAll = (this.filter.keys ?? this.filter.find ?? this.filter.since) === undefined;
     if (matchesAll && removed > Math.max(0, doneNotFound)) this.hasUnread = true;
   }
@@ -53,13 +53,14 @@ export class Failures {
 }
 
 export interface FailureWatch {
-  /** Resolves when the ends that the broker has pushed so far are read. */
+  /** Resolves with the failures, once every job that the broker has so far reported as ended has been looked up. */
   read(): Promise<Failures>;
   close(): Promise<void>;
 }
 
 /**
- * Subscribes to the ends of jobs. It finds nothing with a broker before 0.4.0, which refuses `watch_ends`.
+ * Subscribes to the broker's notifications of ended jobs, and collects the failures. It finds none with a broker before
+ * 0.4.0, which refuses `watch_ends`.
  * @throws CommandError if no host runs
  */
 export async function watchFailures(filter: JobFilter, since: number, options: PathOptions): Promise<FailureWatch> {

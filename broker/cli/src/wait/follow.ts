@@ -24,7 +24,7 @@ export interface FollowedJob {
 }
 
 export interface FollowOptions {
-  /** Whether to print a record for each job, in place of the bare result. */
+  /** Whether to print a JSON line with the id and state of each job, instead of only its result. */
   readonly asRecords: boolean;
   readonly interrupt: AbortSignal;
   /** Whether an interrupt cancels the jobs. Otherwise it only ends the wait. */
@@ -85,7 +85,7 @@ export async function follow(
     cancels,
     timeoutMs: waitLimit?.leftMs(),
     line: {
-      // Once some jobs have ended, add their tally, because the line begins with the number of all jobs.
+      // Once some jobs have ended, say how many, because the start of the progress line shows only the total.
       note: (sentence, kind) => bar.note(ended === 0 ? sentence : `${tallyText()}; ${sentence}`, kind),
       clear: () => bar.clear(),
       around: (write) => bar.around(write),
@@ -109,8 +109,8 @@ export async function follow(
 }
 
 /**
- * Shows why the first job waits for a fleet's host, until any job ends. The broker counts such a job as running, so a
- * batch that no host matches would otherwise be silent.
+ * Shows why the first job is waiting for a host of the fleet, until any job ends. The broker counts such a job as
+ * running, so nothing else would be printed for a batch that no host can take.
  */
 function showFirstWait(first: JobHandle, bar: ProgressLine, hasNoEnd: () => boolean): Promise<void> {
   let isWaiting = false;

@@ -13,7 +13,7 @@ import {
   printNotice,
 } from '../terminal/terminal.js';
 
-/** The result of a job that `--run-if` has left out. */
+/** The result of a job that was skipped because of `--run-if`. */
 const SKIPPED = '{"skipped":true}';
 
 const MAX_LINE_SHOWN = 60;
@@ -24,9 +24,9 @@ export interface JobEnd {
   readonly id: string;
   /** The job's line number in the file of `--jsonl` or `--batch`. */
   readonly line?: number | undefined;
-  /** The text of that line, for a task with `--batch`. */
+  /** The text of the job's line in the file of `--batch`, if the job is a task's. */
   readonly lineText?: string | undefined;
-  /** Names a failed job on standard error. The record leaves it out. */
+  /** The name by which a failed job is reported on standard error. The JSON record does not include it. */
   readonly what?: string | undefined;
   readonly state: 'done' | 'failed' | 'cancelled';
   /** The result as the executor sent it, so numbers keep their digits. */

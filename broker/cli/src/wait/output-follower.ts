@@ -34,8 +34,8 @@ export interface OutputJob {
   readonly id: string;
   readonly task: string;
   /**
-   * The output begins with the job's last run, unless that run belongs to an earlier attempt than this one. If this is
-   * undefined, the output begins with the first run.
+   * The number of an attempt. The output begins with the job's last run, unless that run belongs to an earlier attempt.
+   * If `attempt` is undefined, the output begins with the job's first run.
    */
   readonly attempt?: number | undefined;
   /** A removal of output before this time (Unix ms) is not reported as a gap. */

@@ -30,7 +30,10 @@ import { type FollowOptions, follow } from './follow.js';
 import { endOf, printEnd } from './job-end.js';
 import { OutcomeSpool } from './outcome-spool.js';
 
-/** A job that failed within this time before the wait probably belongs to the same batch. */
+/**
+ * A job that failed within this time before the wait began gets a notice, because it probably belongs to the same
+ * batch.
+ */
 const JUST_FAILED_MS = 60_000;
 /** How long a slow broker may delay the exit after Ctrl-C or SIGTERM. */
 const INTERRUPTED_WITHIN_MS = 10_000;
@@ -104,7 +107,7 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
       for (const id of awaited.ids) seen.add(id);
       if (!isOpen || awaited.ends !== undefined) break;
       const recent = { ...filter, since: startedAt };
-      // A retried job keeps the time of its submission, so only its state finds it.
+      // Search by state too, because a retried job keeps its old submission time, and a search by time would miss it.
       const retried = skipsEnded ? [unfinished, { ...recent, states: FINISHED }] : [];
       awaited = await interruptibly(search(recent, ...retried), interrupt);
     }
@@ -119,7 +122,7 @@ function reportRemoved({ ends, hasUnread }: Failures, seen: ReadonlySet<string>,
   const removed = [...ends.values()].filter(({ id }) => !seen.has(id));
   for (const end of removed) printEnd(end, true);
   if (removed.length > 0) return ExitCode.unexpected;
-  // After another failure, the unread job may be one that is already reported.
+  // Skip the notice if the wait has already failed, because the removed job may be one whose failure was reported.
   if (!hasUnread || code !== ExitCode.done) return code;
   printNotice('a job failed or was cancelled during this wait, and has been removed');
   return ExitCode.unexpected;

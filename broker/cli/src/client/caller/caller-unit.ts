@@ -1,7 +1,7 @@
 /**
- * Finds out whether systemd will end a host together with the process that started it. A host stays in its caller's
- * control group, whose limits it must not escape. A warning rests only on what the kernel, logind and systemd report,
- * so there is none if they do not answer.
+ * Finds out whether systemd will kill a host when the unit or the login of the process that started the host ends. That
+ * can happen because a host stays in the starting process's control group, so as not to escape that group's limits. The
+ * warning relies only on what the kernel, logind and systemd report, so there is none if they do not answer.
  */
 
 import { existsSync, readFileSync } from 'node:fs';
@@ -26,13 +26,14 @@ export interface EarlyEnd {
 
 /** sd_booted(3) checks for this folder. A container may see its machine's control groups, but not this folder. */
 const BOOTED = '/run/systemd/system';
-/** A manager that does not answer must not hold up the command for long. */
+/** The timeout of a `systemctl` query, so that an unresponsive systemd does not hold up the command for long. */
 const ANSWER_WITHIN_MS = 3_000;
 const PROPERTIES = 'Type,ExitType,MainPID,KillMode,RemainAfterExit';
 
 /**
- * Returns a warning if systemd will end the host that this process starts (`caller`) or is (`host`). Never rejects.
- * @returns undefined if nothing is known to end that host
+ * Returns a warning if systemd will kill the host early. `role` is `caller` if this process starts the host, and `host`
+ * if this process is the host. Never rejects.
+ * @returns undefined if nothing is known to end the host
  */
 export async function earlyEndWarning(role: 'caller' | 'host', stateDir: string): Promise<string | undefined> {
   const processUnit = unitOf(process.pid);
@@ -42,8 +43,8 @@ export async function earlyEndWarning(role: 'caller' | 'host', stateDir: string)
 }
 
 /**
- * Explains the host's end at logout, if the process runs in the `user@.service` of a user who does not linger. Never
- * rejects.
+ * Warns that the host will end at logout, if the process runs in the `user@.service` of a user for whom
+ * `loginctl enable-linger` is off. Never rejects.
  */
 export async function logoutEnd(pid: number): Promise<EarlyEnd | undefined> {
   const uid = unitOf(pid)?.managerUid;
@@ -52,11 +53,9 @@ export async function logoutEnd(pid: number): Promise<EarlyEnd | undefined> {
   return { message: 'this host ends when you log out', fix: `to keep it: loginctl enable-linger ${shellWord(user)}` };
 }
 
-/**
- * Finds the unit in the text of `/proc/PID/cgroup`. As for systemd, the unit is the first group that is not a slice.
- */
+/** Finds the unit in the text of `/proc/PID/cgroup`. Like systemd, it takes the first group that is not a slice. */
 export function parseUnit(cgroups: string): ProcessUnit | undefined {
-  // A kernel may show both hierarchies, although systemd uses only one of them.
+  // The file may list both cgroup v2 and cgroup v1 paths, although systemd uses only one of them.
   const path = (/^0::(\/.+)$/m.exec(cgroups) ?? /^\d+:name=systemd:(.*)$/m.exec(cgroups))?.[1] ?? '';
   const [outer = '', inner] = path
     .split('/')
@@ -75,7 +74,7 @@ export function endsWithCommand(properties: string, role: 'caller' | 'host', pid
     lines.find((line) => line.startsWith(`${name}=`))?.slice(name.length + 1);
   const kills = get('KillMode') === 'control-group' || get('KillMode') === 'mixed';
   if (!kills || get('RemainAfterExit') !== 'no' || get('ExitType') === 'cgroup') return false;
-  // A unit without a `Type` is `simple`, and ends with its main process too.
+  // The command is the unit's main process. A unit without a `Type` counts as `simple`, and so ends with that process.
   if (get('MainPID') === String(pid)) return role === 'caller' && get('Type') !== 'forking';
   return get('Type') === 'oneshot';
 }
@@ -95,7 +94,7 @@ async function unitEnd(
   stateDir: string,
 ): Promise<EarlyEnd | undefined> {
   const { unit, managerUid } = processUnit;
-  // After `sudo`, `systemctl --user` would ask another manager than the unit's.
+  // Skip the unit of another user, as after `sudo`, because `systemctl --user` would query the wrong systemd instance.
   if (!unit.endsWith('.service') || (managerUid !== undefined && managerUid !== process.getuid?.())) return undefined;
   const args = [...(managerUid === undefined ? [] : ['--user']), 'show', `--property=${PROPERTIES}`, '--', unit];
   const { stdout } = await runShort('systemctl', args, { env: managerEnvironment(), timeout: ANSWER_WITHIN_MS });

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { getPriority } from 'node:os';
 
-/** The names in `/proc/PID/limits`, and their flags of `ulimit`. */
+/** Maps the names of limits in `/proc/PID/limits` to the corresponding flags of `ulimit`. */
 const ULIMITS = { 'cpu time': 't', 'file size': 'f', 'data size': 'd', 'address space': 'v' } as const;
 
 export interface ProcessLimits {

@@ -6,7 +6,7 @@ import { enclosingJob } from './enclosing-job.js';
 import { isSystemStopping } from './system-state.js';
 
 export interface InterruptOptions {
-  /** After this has settled, the first signal ends the process. */
+  /** Once this promise has settled, SIGINT and SIGTERM end the process at once instead of aborting the wait. */
   readonly until?: Promise<unknown>;
   /** Every SIGTERM aborts at once, without a query to systemd. */
   readonly abortsAtShutdown?: boolean;
@@ -15,12 +15,15 @@ export interface InterruptOptions {
 /** How long after systemd's answer a further signal counts as part of the first SIGTERM. */
 const SAME_SIGNAL_MS = 250;
 
-/** Aborted by the first SIGINT, or by the first SIGTERM outside a shutdown. A second one ends the process. */
+/**
+ * Returns an `AbortSignal` that the first SIGINT aborts, or the first SIGTERM unless the machine is shutting down. A
+ * second SIGINT or SIGTERM ends the process.
+ */
 export function interruptSignal({ until, abortsAtShutdown = false }: InterruptOptions = {}): AbortSignal {
   const controller = new AbortController();
   const abort = (): void => controller.abort();
   const onTerminate = (): void => {
-    // Ignore a repeated SIGTERM here too, because a command may begin a second wait before the repeat arrives.
+    // Ignore a quick repeat of an earlier SIGTERM, because the command may have begun a second wait in between.
     if (process.listeners('SIGTERM').includes(ignoreRepeat)) return;
     // Inside a job, abort even during a shutdown. The job's next attempt submits its work again, so jobs that were left
     // queued would run twice.
@@ -53,5 +56,5 @@ function dieIfSystemStops(): void {
 }
 
 function ignoreRepeat(): void {
-  // Any listener disables the signal's default action.
+  // This listener is empty, because its mere presence keeps SIGTERM from ending the process.
 }

@@ -1,6 +1,6 @@
 /**
- * Finds the shell that started this command, by which the broker tells a script's server step from a step under
- * `timeout`.
+ * Finds the shell that started this command. The broker uses the shell's pid to distinguish a step that a script runs
+ * as a background server from a step that `timeout` has stopped.
  */
 import { programName } from '@reelhost/daemon/processes';
 

@@ -3,9 +3,11 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** A manager that does not answer must not hold up a cancel for long. */
+/**
+ * The timeout of a `systemctl` query, so that an unresponsive systemd does not delay the cancelling of jobs for long.
+ */
 const ANSWER_WITHIN_MS = 5_000;
-/** Ends the retries of a `systemctl` that fails each time. */
+/** The maximum number of `systemctl` calls, in case each of them fails. */
 const MAX_ATTEMPTS = 10;
 
 /**
@@ -21,7 +23,7 @@ export function isSystemStopping(runDir = '/run'): boolean {
       killSignal: 'SIGKILL',
     });
     if (error !== undefined) break;
-    // systemd signals every process of a unit that it stops, which may include this new one.
+    // Retry if `systemctl` was killed, because systemd signals every process of a unit that it stops.
     if (signal !== null) continue;
     const state = stdout.trim();
     if (state !== '' && state !== 'unknown') return state === 'stopping';
@@ -32,7 +34,10 @@ export function isSystemStopping(runDir = '/run'): boolean {
   return hasShutdownNotice(runDir);
 }
 
-/** systemd writes this untranslated notice for pam_nologin(8). During a boot, the file has another text. */
+/**
+ * Whether the `nologin` file has systemd's shutdown notice for pam_nologin(8), which is never translated. During a
+ * boot, the file has another text.
+ */
 function hasShutdownNotice(runDir: string): boolean {
   try {
     return readFileSync(join(runDir, 'nologin'), 'utf8').startsWith('System is going down.');

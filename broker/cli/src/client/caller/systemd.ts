@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 
-/** logind keeps a file here for each user who may linger. */
+/** The folder in which logind keeps a file for each user whose services keep running after a logout (lingering). */
 const LINGERING = '/var/lib/systemd/linger';
 
 /** Returns the path of the unit that `service install` writes. The mode `system` is for root. */

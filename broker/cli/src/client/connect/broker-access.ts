@@ -27,7 +27,7 @@ const RETRY_MS = 200;
 /** A longer TMPDIR could make the socket's path too long. */
 const MAX_TMPDIR_BYTES = 70;
 
-/** The flag behind each field that the broker names at the start of a refusal. */
+/** Maps a request field that begins the broker's error message to the flag or words by which the user knows it. */
 const FLAGS_OF_FIELDS: ReadonlyMap<string, string> = new Map([
   ...['priority', 'retries', 'queue', 'after', 'uses', 'cron', 'timezone'].map((name) => [name, `--${name}`] as const),
   ['timeout_ms', '--timeout, in milliseconds,'],
@@ -38,7 +38,7 @@ const FLAGS_OF_FIELDS: ReadonlyMap<string, string> = new Map([
 ]);
 
 export interface AccessOptions extends AskOptions {
-  /** The command can do without the answer, and so does not wait for a slow broker. */
+  /** Whether the command can do without the answer, and so does not wait for a slow broker. */
   readonly isBrief?: boolean;
 }
 

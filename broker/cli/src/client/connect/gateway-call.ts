@@ -27,7 +27,7 @@ export interface Reply {
   /** The address at the other end: that of the gateway, or of the proxy. */
   readonly address: string;
   readonly date: string | undefined;
-  /** Where a redirect points. It is not followed. */
+  /** The target of a redirect. Redirects are not followed. */
   readonly location: string | undefined;
   readonly isProxied: boolean;
   readonly certificates: readonly X509Certificate[];
@@ -71,7 +71,7 @@ export function routeTo(url: URL): { host: string; proxy: string | undefined } {
 export function requestGateway(url: URL, { method, trust, body, headers, withinMs }: Call): Promise<Reply> {
   return new Promise((resolve, reject) => {
     const { host, proxy } = routeTo(url);
-    // The signal also ends a response that trickles in, and the wait for a silent proxy.
+    // The timeout signal covers the whole request, including a slow response and the wait for a silent proxy.
     const shared = {
       ...DIAL_OPTIONS,
       signal: AbortSignal.timeout(withinMs),
@@ -89,7 +89,7 @@ export function requestGateway(url: URL, { method, trust, body, headers, withinM
     const call = (url.protocol === 'http:' ? httpRequest : httpsRequest)(url, options, (response) => {
       receive(response, proxy !== undefined).then(resolve, reject);
     });
-    // The agent would present the proxy's refusal as the gateway's reply.
+    // Reject a proxy's refusal here, because the proxy agent would pass it on as if it were the gateway's reply.
     call.once('proxyConnect', ({ statusCode }: { statusCode: number }) => {
       if (statusCode !== 200) reject(new Error(`the proxy refused with HTTP ${statusCode}`));
     });

@@ -1,6 +1,6 @@
 /**
- * Waits for the next broker while `reelhost up` restarts it. Jobs keep running meanwhile, so a command must not treat
- * the host as idle or absent.
+ * Waits while `reelhost up` restarts the broker. Jobs keep running meanwhile, so a command must not treat the host as
+ * idle or absent.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
@@ -12,7 +12,7 @@ import { canRedraw, printNotice } from '../../terminal/terminal.js';
 import { enclosingJob } from '../caller/enclosing-job.js';
 import { isUpAlive, readUpStatus } from '../state-dir/status-file.js';
 
-/** Twice the default of `max_pause_ms`. */
+/** The default wait for the broker to restart. It is twice the default maximum backoff, `[restart] max_pause_ms`. */
 const NEXT_BROKER_WITHIN_MS = 60_000;
 const RESTART_NOTE_AFTER_MS = 2_000;
 /** After this long, a command prints that it is waiting for a slow host. */
@@ -36,7 +36,7 @@ export class WaitLimit {
   }
 }
 
-/** Selects a host, and sets how long a command waits for that host's next broker. */
+/** Selects a host, and sets how long a command waits for that host's broker to restart. */
 export interface AskOptions extends PathOptions {
   /** The user asked the command to wait, so the default time limit does not apply. */
   readonly wait?: boolean | undefined;
@@ -77,7 +77,7 @@ export async function askAcrossRestarts<T>(
   }
 }
 
-/** This state is per process, because a command may use several connections but has only one standard error. */
+/** Whether the notice about the wait was printed. It is global, so that several connections print it only once. */
 let hasNoted = false;
 let hasNotedError = false;
 
@@ -86,13 +86,13 @@ export function noteBrokerWait(why: string, note: (text: string) => void = print
   if (!hasNoted) printWait(why, note);
 }
 
-/** Prints the error with which the broker has exited, once. It may follow a note that could not name a cause yet. */
+/** Prints the error with which the broker has exited, once. It does so even after a general notice about the wait. */
 export function noteBrokerError(stateDir: string, note: (text: string) => void = printNotice): void {
   // Print nothing inside a job, because a job's output may go to a gateway.
   if (hasNotedError || enclosingJob() !== undefined) return;
   const up = readUpStatus(stateDir);
   const broker = up?.parts.find(({ name }) => name === 'broker');
-  // While a new process starts, or after an orderly exit, the last error may be out of date.
+  // Print the error only between a crash and the restart, because at other times it may be out of date.
   if (up === null || broker?.phase !== 'waiting' || !broker.lastExit?.code || !broker.lastError) return;
   if (!isUpAlive(up)) return;
   hasNotedError = true;

@@ -4,7 +4,10 @@
  */
 import { CommandError, ExitCode, type ExitCodeValue } from '../../exit-codes.js';
 
-/** `feature` is a flag or a noun phrase, such as "queueing a command". */
+/**
+ * Returns the error that says that the host is too old for `feature`, which is a flag or a noun phrase such as
+ * "queueing a command".
+ */
 export function olderHostError(feature: string, exitCode: ExitCodeValue = ExitCode.unhealthy): CommandError {
   const advice = 'stop it with "reelhost stop --wait", and start it again';
   return new CommandError(

@@ -1,7 +1,7 @@
 /**
- * Decides how long a job command waits for a broker that is running but slow to reply, as on a slow disk. The limit
- * applies to the handshake and to each reply. A user's own `--timeout` shortens it, and so does the end of the host.
- * A command's own writes to a stalled state disk have neither a limit nor a notice.
+ * Decides how long a command that handles jobs waits for a running broker that is slow to reply, as on a slow disk. The
+ * limit applies to the handshake and to each reply. It is shorter if the user gives `--timeout`, or if the host stops.
+ * It does not cover the command's own writes to the state directory, which can block without a limit or a notice.
  */
 import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import type { BrokerClient, ClientOptions } from '@reelhost/sdk';
@@ -19,9 +19,9 @@ export interface BrokerWait {
   /** Default: {@link MAX_DISK_WAIT_MS}. */
   readonly withinMs?: number | undefined;
   readonly waitLimit?: WaitLimit | undefined;
-  /** The minimum timeouts under any `waitLimit`, so that a command can still learn that a job has already ended. */
+  /** The minimum timeouts even if `waitLimit` has run out, so that a command can still learn that a job has ended. */
   readonly least?: Pick<ClientOptions, 'connectTimeoutMs' | 'requestTimeoutMs'>;
-  /** Is aborted when the command stops. */
+  /** A signal that is aborted when the command is stopping, which shortens the wait. */
   readonly signal?: AbortSignal | undefined;
   /** Receives the notices about the wait. By default, they go to standard error. */
   readonly note?: ((text: string) => void) | undefined;

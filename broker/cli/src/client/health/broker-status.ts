@@ -17,7 +17,7 @@ export interface HeldJob {
   readonly awaitedBy?: readonly string[];
   /** The job waits for an independent job that has no executor, or whose start time has not come. */
   readonly stalled?: true;
-  /** The job cannot end before a queued job that a stop would not start. */
+  /** The job waits for a queued job, which the host would not start while it is stopping. */
   readonly awaitsQueue?: true;
   /**
    * `stop --drain` would start the queued jobs that this script waits for, because the script submitted them itself.
@@ -58,7 +58,7 @@ interface SlotHolders {
   readonly stopping: readonly JobEntry[];
 }
 
-/** The broker's answer; `stats` is its own object, see docs/reference/local-protocol.md. */
+/** The broker's status. `stats` is the broker's reply as described in docs/reference/local-protocol.md. */
 export interface BrokerStatus {
   /** The broker has replied on its socket. */
   readonly answers: boolean;
@@ -74,13 +74,13 @@ export interface BrokerStatus {
   readonly executors: readonly ExecutorStatus[];
   /** All executors, also those that offer nothing now. */
   readonly connected: readonly Omit<ExecutorStatus, 'tasks'>[];
-  /** The faults that keep connected executors from working. An executor that offers nothing is not in `executors`. */
+  /** The faults that keep connected executors from working, including executors that `executors` does not list. */
   readonly faults: readonly ExecutorFault[];
   /** What the host is doing. Null if the broker does not answer. */
   readonly activity: (Activity & SlotHolders) | null;
 }
 
-/** The longest wait of `reelhost status`. */
+/** How long `reelhost status` waits for the connection and for each reply. */
 export const ANSWER_WITHIN_MS = 1_000;
 const GATE_WITHIN_MS = 5_000;
 
@@ -165,8 +165,8 @@ export async function askBroker<T>(
 }
 
 /**
- * Makes the broker apply a changed work gate now. A broker that does not answer sees the change at its next poll or
- * start.
+ * Makes the broker check at once whether the host is paused. A broker that does not answer sees the change at its next
+ * poll or start.
  */
 export async function rereadGate(socket: string): Promise<void> {
   await askBroker(socket, GATE_WITHIN_MS, (client) => client.reloadPolicy()).catch(() => undefined);

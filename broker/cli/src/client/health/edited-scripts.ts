@@ -13,7 +13,8 @@ const MAX_HASHED_BYTES = 1_048_576;
 /** Returns a string that changes with the file's content, or undefined unless it is a readable regular file. */
 export async function fingerprintOf(file: string): Promise<string | undefined> {
   try {
-    // A call that waits for a hung mount would keep this process from exiting, even if nothing awaits it.
+    // Skip a file on a hung mount, because a pending read would keep this process from exiting, even if nothing awaits
+    // it.
     if (!(await answersSoon(file))) return undefined;
     const stats = await stat(file);
     if (!stats.isFile()) return undefined;

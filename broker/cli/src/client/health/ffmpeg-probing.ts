@@ -4,7 +4,10 @@
 import { shellWord } from '@reelhost/protocol/internal';
 import type { UpPartStatus } from '../state-dir/status-file.js';
 
-/** This exceeds the time limits of all probes together, so an executor that needs longer is stuck elsewhere. */
+/**
+ * The longest wait for the ffmpeg executor's start-up tests (probes). It exceeds the sum of their time limits, so an
+ * executor that needs longer is stuck elsewhere.
+ */
 export const PROBING_WITHIN_MS = 3_600_000;
 const MIN_POLL_MS = 50;
 const MAX_POLL_MS = 1_000;

@@ -1,4 +1,4 @@
-/** The unavailable gateways that running jobs report, each once. */
+/** Collects the gateway outages that running jobs report, with one entry for each gateway. */
 import { type GatewayOutage, outageIn } from '@reelhost/daemon/internal';
 import { formatMoment } from '../../terminal/amounts.js';
 import { plain } from '../../terminal/terminal.js';

@@ -11,7 +11,7 @@ export function versionWarnings(
   installed: string = version,
 ): (Trouble & { fix: string })[] {
   const release = (text: string): string => text.split(/[-+]/)[0] ?? '';
-  // localeCompare would load ICU's collation data, so the usual case is decided first.
+  // Return early for equal versions, the usual case, because `localeCompare` would load ICU's collation data.
   if (!running || running === installed) return [];
   if (release(running).localeCompare(release(installed), 'en', { numeric: true }) >= 0) return [];
   const message = `the running host is version ${running}, older than this command (${installed})`;

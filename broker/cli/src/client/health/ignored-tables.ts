@@ -11,10 +11,13 @@ import { serviceStart } from '../caller/own-service.js';
 import type { UpStatus } from '../state-dir/status-file.js';
 import type { Trouble } from './trouble.js';
 
-/** Most files have none of these keys, and `status` then need not load the parser. */
+/** A quick test for the ignored tables, so that `status` need not load the TOML parser for most files. */
 const MAY_HAVE_TABLE = /^[^\w#\n]*(?:watch|bridge|bencher)\b/m;
 
-/** Reads the file as it is now, because a reload would not start these tables either. */
+/**
+ * Warns of the tables that an on-demand host ignores. It reads the current file, not the text that the host has loaded,
+ * because a reload would not start those tables either.
+ */
 export async function ignoredTableWarnings(up: UpStatus, stateDir: string): Promise<Trouble[]> {
   if (up.config !== LOCAL_HOST || up.source === undefined || up.stopping === true) return [];
   const { file } = up.source;

@@ -1,4 +1,6 @@
-/** Decides which components of a host could serve a task, for when they are not connected and cannot declare it. */
+/**
+ * Decides which components of a host could serve a task while they are not connected, and so have declared no tasks.
+ */
 import type { UpPartStatus } from '../state-dir/status-file.js';
 
 /** Tasks that only `run` and the bridges can use. */

@@ -10,7 +10,7 @@ import { isProbing, PROBING_TEXT } from './ffmpeg-probing.js';
 import { possibleServers } from './part-tasks.js';
 import type { Trouble } from './trouble.js';
 
-/** An executor that needs longer may never connect. */
+/** After an executor has run this long without connecting, the warning about it includes advice. */
 export const LOADS_WITHIN_MS = 60_000;
 
 /** Lists the components that have failed or wait to start, and the executors that have not connected since a crash. */
@@ -106,7 +106,7 @@ export function upWarnings(up: UpStatus, broker: BrokerStatus): Trouble[] {
   return warnings;
 }
 
-/** The warning for an edit that the host has not applied. */
+/** Returns the warning that the configuration file has an edit that the host has not applied. */
 export function configChanged({ file }: ConfigSource): Trouble {
   const message = `${file} has changed since the host read it`;
   return { code: 'config_changed', message, fix: 'to apply it: reelhost reload' };

@@ -1,4 +1,7 @@
-/** Finds out what keeps the ffmpeg executor from working now, because its last attempt may be 30 s old. */
+/**
+ * Finds out what keeps the ffmpeg executor from working. The fault that the executor last reported may be 30 s old, so
+ * the executor is asked to test ffmpeg again.
+ */
 import { setTimeout as wait } from 'node:timers/promises';
 import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/executor-fault';
 import type { RetriedFault } from '@reelhost/daemon/internal';
@@ -14,11 +17,13 @@ import { askUp } from './requests.js';
 const OWN_RETRY_MS = 10_000;
 /** How long to wait for a requested retry. An attempt starts ffmpeg several times, which is slow on a busy host. */
 const ASKED_RETRY_MS = 60_000;
-/** The prefix of an executor's `software`. An owner's executor has it too if it uses `serveSessions`. */
+/** The prefix of `software` for the built-in executors, and for an owner's executor that uses `serveSessions`. */
 const SOFTWARE_PREFIX = 'reelhost-executor-';
 const BUILT_IN = /^reelhost-executor-(?:benchmark|command|ffmpeg|fleet|offers|remotion|transfers)\//;
 
-/** `triedAt` is missing unless `up` started the executor. */
+/**
+ * A fault of an ffmpeg executor. `triedAt`, the time of its last attempt, is missing unless `up` started the executor.
+ */
 export type FfmpegFault = Omit<RetriedFault, 'triedAt'> & {
   readonly executor: string;
   readonly triedAt: number | undefined;

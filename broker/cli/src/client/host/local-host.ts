@@ -61,11 +61,15 @@ export interface HostChoice extends PathOptions {
   /** The broker records the jobs of this connection as those of a watch. */
   readonly isWatch?: boolean;
   /**
-   * With `wait` or `follow`, the command waits for its jobs. The broker must know that if the command is part of a job.
+   * With `wait` or `follow`, the command waits for its jobs. If the command itself runs inside a job, the broker is
+   * told of that wait.
    */
   readonly wait?: boolean | undefined;
   readonly follow?: boolean | undefined;
-  /** The command queues a list of jobs, which a pause or a plain stop holds even if a job waits for them. */
+  /**
+   * Whether the command submits a batch. A pause, or a stop without `--drain`, keeps a batch's jobs from starting even
+   * if a running job waits for them.
+   */
   readonly isBatch?: boolean;
   /** Aborting ends the wait for a broker that does not listen, and shortens the wait for a reply. */
   readonly signal?: AbortSignal;
@@ -104,7 +108,7 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
   const host = runningHost(options);
   const attempt: Attempt = { options, note, host, askedAt: Date.now(), ownHost: 'none' };
   const up = readUpStatus(host.stateDir);
-  // The user did not start this host, and so cannot be expected to reload it.
+  // Reload an on-demand host automatically, because the user did not start it and would not think of reloading it.
   if (up?.config === LOCAL_HOST) await reloadIfChanged(host.stateDir, up);
   if (isStopping(up) && !isOwnWorkOfJob(options)) {
     const unless = enclosingJob() === undefined ? '' : ', unless it drains and this script waits for them';
@@ -118,7 +122,10 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
   return client;
 }
 
-/** Says once why the wait for the executor is long. Call the result when that wait ends. */
+/**
+ * Prints once that the ffmpeg executor is still running its start-up tests, if the wait for it is long. Call the
+ * returned function when the wait ends.
+ */
 function noteProbing({ host, note }: Attempt): () => void {
   const timer = setInterval(() => {
     const executor = readUpStatus(host.stateDir)?.parts.find(isFfmpeg);
@@ -130,15 +137,15 @@ function noteProbing({ host, note }: Attempt): () => void {
 }
 
 async function warnOfEarlyEnd({ started, host, options, note }: Attempt): Promise<void> {
-  // Another command's host may have been faster.
+  // Warn only if the running host is the one that this command started, since another command may have been faster.
   if (started === undefined || readUpStatus(host.stateDir)?.pid !== started.pid) return;
   const warning = await started.warning;
-  // If the command does not wait for its job, nothing else would show that the job may never run. So bypass `note`,
-  // which a quiet `run` discards.
+  // Unless the command waits for its job, print the warning directly, because a quiet `run` discards `note` and nothing
+  // else would show that the job may never run.
   if (warning !== undefined) (options.wait === true ? note : printNotice)(`warning: ${warning}`);
 }
 
-/** The job that waits for what this command submits. */
+/** Returns the id of the job in which this command runs, if the command waits for the jobs that it submits. */
 function waitingJob({ wait, follow }: HostChoice): string | undefined {
   return wait === true || follow === true ? enclosingJob() : undefined;
 }
@@ -165,7 +172,7 @@ async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
     const waitedMs = Date.now() - askedAt;
     if (waitedMs >= NOTE_AFTER_MS && awaitsBroker(host.stateDir, waitedMs)) {
       noteBrokerError(host.stateDir, attempt.note);
-      // A command that has started the host has already said so.
+      // Skip the notice if this command started the host, because it has already printed that a host is starting.
       if (attempt.started === undefined) noteBrokerWait(AWAY, attempt.note);
       lateAt = Math.min(Date.now() + START_WITHIN_MS, askedAt + MAX_DISK_WAIT_MS);
     }
@@ -188,7 +195,7 @@ async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
         break;
       }
       case 'forget own host':
-        // If the other command's host dies too, a later iteration starts our own.
+        // Another command's host holds the lock. If that host dies, a later iteration starts a host again.
         attempt.ownHost = 'none';
         await wait(START_AGAIN_MS);
         break;
@@ -204,16 +211,18 @@ async function reachExecutor(attempt: Attempt, { client, lost }: Connection): Pr
   const appearsBy = connectedAt + APPEAR_WITHIN_MS;
   const latestAt = connectedAt + MAX_DISK_WAIT_MS;
   let lateAt = connectedAt + START_WITHIN_MS;
-  // Later starts do not prolong the wait, or an executor that keeps dying in its probes would make it endless.
+  // Wait only for probes that began before the deadline, or an executor that keeps dying in its probes would make the
+  // wait endless.
   const isAwaited = (part: UpPartStatus): boolean => isProbing(part) && part.since < lateAt;
   while (needsExecutorNow(attempt)) {
-    // Read the clock first, so that the loop runs once more after a slow retry that has cleared a fault.
+    // Read the clock before the requests, so that the loop runs once more if a slow retry by the executor clears its
+    // fault.
     const turnAt = Date.now();
     const isLate = turnAt > lateAt;
     const state = await Promise.race([canRun(client), lost]);
     if (state === 'ready' || (state === 'standby' && !(await wakeFfmpeg(stateDir, 'standby')))) break;
-    // Do not count the time of these two requests, because a slow disk can delay both, and the executor starts only
-    // after them.
+    // Extend the deadline by the time that `canRun` and `wakeFfmpeg` took, because a slow disk can delay both, and an
+    // executor on standby starts only after them.
     lateAt = Math.min(lateAt + Date.now() - turnAt, latestAt);
     if (state === 'lost') return void (await client.close());
     const fault = await Promise.race([confirmFfmpegFault(client, stateDir, attempt.askedAt, PROBING_WITHIN_MS), lost]);
@@ -337,7 +346,10 @@ async function tryConnect({ host, options, note }: Attempt): Promise<Connection 
   }
 }
 
-/** Classifies the ffmpeg component. An owner's executor of that name reports a missing requirement by its exit code. */
+/**
+ * Classifies the state of the ffmpeg component. An owner's executor that is named `ffmpeg` reports a missing
+ * requirement by exiting with `badConfig`.
+ */
 function executorState(part: UpPartStatus | undefined): FfmpegAbsence['executor'] {
   if (part === undefined) return 'unlisted';
   const { phase, lastExit } = part;
@@ -381,7 +393,7 @@ async function startHost(attempt: Attempt): Promise<void> {
     attempt.ownHost = code === null ? 'killed' : code === ExitCode.alreadyRunning ? 'not needed' : 'failed';
   });
   child.unref();
-  // systemd is asked while the host starts, so the command takes no longer.
+  // Query systemd while the host starts, so that the query does not slow the command down.
   const warning = import('../caller/caller-unit.js').then((unit) => unit.earlyEndWarning('caller', stateDir));
   attempt.started = { pid: child.pid, warning };
 }

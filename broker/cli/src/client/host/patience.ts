@@ -28,7 +28,8 @@ export function awaitedJobs(
   patience: Patience,
 ): HeldJob[] | null {
   if (patience === 'none') return [];
-  // An executor may have disconnected between the two queries to the broker.
+  // Compare the two counts of running jobs, because an executor may have disconnected between the queries for `stats`
+  // and `connected`.
   const accounted = connected.reduce((sum, { inFlight }) => sum + inFlight, 0);
   if (stats === null || stats.in_flight > accounted) return null;
   const jobs = new Map<string, HeldJob>();

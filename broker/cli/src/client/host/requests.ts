@@ -34,7 +34,10 @@ const REPLY_WITHIN_MS = 60_000;
 
 export type UpRequest =
   | { readonly type: 'reload' }
-  /** Plans again with the current configuration, because the first queued command needs additional components. */
+  /**
+   * Recomputes the list of components from the loaded configuration, because the first queued command needs additional
+   * ones.
+   */
   | { readonly type: 'replan' }
   | { readonly type: 'restart'; readonly name: string; readonly patience: Patience }
   /** Starts a component that is on standby. */
@@ -92,7 +95,7 @@ function send(stateDir: string, up: UpStatus, request: UpRequest): string {
   const file = join(stateDir, HOST_FILES.upRequests, randomUUID());
   try {
     writeFileSync(file, JSON.stringify({ ...request, to: up.mark }));
-    // The host's user must be able to read a request of root.
+    // Make the file readable by all, because the host's user must be able to read a request that root has written.
     chmodSync(file, 0o644);
     renameSync(file, `${file}.request`);
     signalUp(up, 'SIGUSR2');

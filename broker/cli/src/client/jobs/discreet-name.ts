@@ -10,7 +10,7 @@ import { queuedCommand } from './queued-command.js';
 
 const MAX_TITLE_CHARS = 70;
 
-/** "python3 train.py", or "talk.mov, step text" if a step has failed. */
+/** Returns a name such as "python3 train.py", or "talk.mov, step text" if the step `text` has failed. */
 export function discreetName(client: Broker, job: JobEntry): string {
   if (job.failedStep === undefined) return titleOf(client, job);
   // Shorten the title, because a notification is truncated at its end and must still show the step.

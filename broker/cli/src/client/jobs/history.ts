@@ -35,11 +35,11 @@ export interface Progress extends ReportedFacts {
   readonly suspended?: true;
 }
 
-/** One execution: an op of a gateway's job, or the whole of a local one. Times are RFC 3339, UTC. */
+/** One job of the broker: an op of a gateway's job, or a whole local job. Times are RFC 3339, UTC. */
 export interface OpEntry {
   /** The broker's id of the job. */
   readonly id: string;
-  /** The op's name. Null for a job that is no op. */
+  /** The op's name. Null for a job that is not an op. */
   readonly op: string | null;
   readonly state: JobState;
   readonly createdAt: string;
@@ -63,7 +63,7 @@ export interface OpEntry {
 
 /** A step that has not ended. */
 export interface CurrentStep extends Pick<OpEntry, 'id' | 'state' | 'startedAt' | 'progress' | 'waiting'> {
-  /** The names of the steps around it, and then its own. */
+  /** The names of the enclosing steps, and then the step's own name. */
   readonly stepPath: readonly string[];
 }
 
@@ -146,8 +146,8 @@ export const MAX_COUNTED = 100;
 /** The most jobs that the broker lists at once. */
 const PAGE = 500;
 /**
- * Each page requests this many times more jobs per missing entry than the page before. The first page requests one job
- * per entry, because most entries have one op.
+ * The factor by which the number of jobs requested per missing history entry grows from page to page. The first page
+ * requests one job per entry, because most entries consist of one job.
  */
 const PAGE_GROWTH = 4;
 /** The number of concurrent requests, which is enough to keep the broker busy while its disk flushes. */
@@ -164,7 +164,7 @@ export async function readHistory(
   let readBackTo = 0;
   const missing = (): number => limit + 1 - groups.size;
   const wantsMore = (job: JobView): boolean => {
-    // Failed jobs are sorted by their end, all others by their beginning.
+    // Failed jobs are listed by their end time, and all other jobs by their creation time.
     const at = (failed ? job.completed_at : job.created_at) ?? 0;
     const isLeftOut =
       wholeOf(job) !== undefined ||
@@ -179,7 +179,7 @@ export async function readHistory(
       if (missing() > 0) return true;
     }
     readBackTo = Math.max(readBackTo, at);
-    // A retried job keeps its old time, but is listed among the new ones.
+    // Read on past a retried job, because it keeps its old creation time but is listed among the new jobs.
     return at < since && (job.completed_at ?? job.scheduled_at ?? job.started_at ?? 0) >= since;
   };
   for await (const page of newestJobs(client, missing, {
@@ -214,12 +214,12 @@ export async function readActivity(client: Broker, since: number, stats: StatsVi
       if (job.root !== undefined) steps.set(job.root, [...(steps.get(job.root) ?? []), job]);
     }
   }
-  // The step of an op belongs to the gateway's job.
+  // File the steps of an op under the op's session, because the whole gateway's job is shown as one entry.
   for (const job of [...running.values()].flat()) {
     const own = steps.get(job.id);
     if (own !== undefined && steps.delete(job.id)) steps.set(keyOf(job), own);
   }
-  // Steps go on while their job waits for its next attempt.
+  // Count a job with running steps as running, because its steps go on while it waits for its next attempt.
   for (const root of steps.keys()) if (!running.has(root)) running.set(root, [...(await jobsOf(client, root))]);
   const failed = new Set<string>();
   for await (const page of newestJobs(client, () => MAX_COUNTED, { state: 'failed', topLevel: true })) {
@@ -254,10 +254,10 @@ async function awaitedTasks(client: Broker): Promise<string[]> {
   return [...new Set(data.map(({ task }) => task))];
 }
 
-/** The entries whose id, here or at the gateway, begins with `id`. The id of an op stands for this op alone. */
+/** Finds the entries whose id, on this host or at the gateway, begins with `id`. An op's id finds only that op. */
 export async function findEntries(client: Broker, id: string): Promise<JobEntry[]> {
   const all = await jobsOf(client, id);
-  // A part is not listed, so it must not make the id of a listed job ambiguous.
+  // Prefer jobs that are not parts of an encode, because lists hide parts, which must not make a listed id ambiguous.
   const listed = all.filter((job) => wholeOf(job) === undefined);
   const found = listed.length > 0 ? listed : all;
   const ops = found.filter((job) => job.id.startsWith(id));
@@ -269,7 +269,10 @@ export async function findEntries(client: Broker, id: string): Promise<JobEntry[
   return each.filter((jobs) => jobs.length > 0).map(entryOf);
 }
 
-/** The entry of the job with this id, unless it is gone. An op of a gateway's job stands for that job. */
+/**
+ * Returns the entry of the job with exactly this id, or none if the job is gone. For an op of a gateway's job, it
+ * returns the entry of the gateway's job.
+ */
 export async function findHolder(client: Broker, id: string): Promise<JobEntry[]> {
   const found = (await jobsOf(client, id)).filter((job) => job.id === id);
   return found.map((job) => {
@@ -301,7 +304,7 @@ export async function closedSessions(client: Broker, reason: string, since: numb
   return found;
 }
 
-/** Whether the bridge ended this job early, in which case its `reason` says more than its last op. */
+/** Whether the bridge ended this job early. If so, the job's `reason` explains the end better than its last op does. */
 export function hasEndedEarly({ from, state, reason }: JobEntry): boolean {
   return from === 'gateway' && state === 'cancelled' && reason !== null;
 }
@@ -473,8 +476,8 @@ function opOf({ progress, ...job }: Pick<JobView, 'id' | 'state'> & Partial<JobV
     suspendedMs: since === undefined ? job.suspended_ms : (job.suspended_ms ?? 0) + Math.max(0, Date.now() - since),
     errorType: job.errors?.[0]?.type || undefined,
     waiting: job.waiting && { ...job.waiting, until: timeOf(job.waiting.until) },
-    // Drop a bare `resumed` report, which stays the last report of a silent program and says nothing about its
-    // progress.
+    // Drop a `resumed` report without figures. It says nothing about progress, and would stay on display if the program
+    // reports nothing more.
     progress:
       progress && (progress.stage !== 'resumed' || progress.percent !== null || progress.detail)
         ? {
@@ -488,7 +491,7 @@ function opOf({ progress, ...job }: Pick<JobView, 'id' | 'state'> & Partial<JobV
   };
 }
 
-/** Maps with a bounded number of requests at once. */
+/** Applies `work` to each item, with at most `AT_ONCE` calls in progress. */
 export async function inBatches<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
   const results: R[] = [];
   for (let at = 0; at < items.length; at += AT_ONCE) {

@@ -6,12 +6,15 @@ import type { BridgeJob } from '@reelhost/daemon/host-files';
 import { isPausedNow, type WorkGate } from '@reelhost/daemon/work-gate';
 import { count, formatMoment } from '../../terminal/amounts.js';
 
-/** The reasons with which the bridge closes the job's session. */
+/** Three of the reasons that the bridge records when it closes the session of a gateway's job early. */
 export const HANDED_BACK_REASON = 'handed_back';
 export const OWNER_STOPPED_REASON = 'owner_stopped';
 export const PAUSE_TOO_LONG_REASON = 'pause_too_long';
 
-/** The close reasons that fail a workflow run, each with its cause in words. The owner's own stop needs no cause. */
+/**
+ * The reasons for closing a session that fail its workflow run, each with its cause in words. A stop by the owner has
+ * null, because it needs no explanation.
+ */
 export const FAILED_RUNS: ReadonlyMap<string, string | null> = new Map([
   [OWNER_STOPPED_REASON, null],
   [PAUSE_TOO_LONG_REASON, 'paused too long'],
@@ -20,12 +23,12 @@ export const FAILED_RUNS: ReadonlyMap<string, string | null> = new Map([
   ['timed_out', 'it timed out'],
 ]);
 
-/** Names a key of `FAILED_RUNS` for a narrow column, which cuts the end. */
+/** Describes a key of `FAILED_RUNS`. The words "run failed" come first, because a narrow column truncates the text. */
 export function failedRunText(code: string): string {
   return `run failed: ${FAILED_RUNS.get(code) ?? 'stopped on this host'}`;
 }
 
-/** How the history names each early end. */
+/** The text that the history shows for each reason why a gateway's job ended early. */
 export const EARLY_ENDINGS: ReadonlyMap<string, string> = new Map([
   ...[...FAILED_RUNS].map(
     ([code, cause]) => [code, `${cause === null ? '' : `${cause}, so `}its workflow run failed`] as const,
@@ -39,17 +42,17 @@ export const EARLY_ENDINGS: ReadonlyMap<string, string> = new Map([
   ['lease_lost', 'this host lost its lease'],
 ]);
 
-/** ReelBolt replays a Remotion session only if it finds a machine at that moment. */
+/** The warning for an interrupted Remotion session, which ReelBolt replays only if another host is available then. */
 export const NEEDS_ANOTHER_MACHINE = 'workflow run fails unless another machine takes it';
 
-/** A bridge up to 0.4.0 calls every end a hand-back, and does not report `isReplayed`. */
+/** The notice for a bridge up to 0.4.0, which reports every interrupted job as handed back and omits `isReplayed`. */
 export const OLDER_BRIDGE =
   'the bridge is older than this command: at ReelBolt, an analysis or a compile fails its run instead';
 
 export type PauseLimits = Required<Pick<BridgeJob, 'resumeBy' | 'finishBy'>> &
   Pick<BridgeJob, 'continuesAt' | 'isReplayed'>;
 
-/** The jobs that `pause --now` keeps, the most urgent first. */
+/** Returns the jobs that survive `pause --now` for a limited time, with the earliest deadline for resuming first. */
 export function withPauseLimits<Job extends Partial<PauseLimits>>(jobs: readonly Job[]): (Job & PauseLimits)[] {
   return jobs
     .filter((job): job is Job & PauseLimits => job.resumeBy !== undefined && job.finishBy !== undefined)
@@ -69,7 +72,10 @@ export function limitedBy(gate: WorkGate, jobs: readonly BridgeJob[]): (BridgeJo
   return gate.isOpen ? [] : withPauseLimits(jobs).filter(({ isReplayed }) => isReplayed === true || isPausedNow(gate));
 }
 
-/** `resume and finish by 10:42, or its workflow run fails`. Only a bridge of 0.5.0 reports two different times. */
+/**
+ * Describes a paused job's deadline, as in `resume and finish by 10:42, or its workflow run fails`. Only a bridge of
+ * 0.5.0 reports different times for resuming and finishing.
+ */
 export function describePauseLimits({ resumeBy, finishBy, isReplayed }: PauseLimits): string {
   const [resume, finish] = [resumeBy, finishBy].map((time) => formatMoment(new Date(time)));
   if (isReplayed === true) return `its session ends at ${finish}; resume earlier, or its workspace is lost`;

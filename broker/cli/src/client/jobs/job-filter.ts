@@ -21,7 +21,7 @@ import { isSingleJob } from './job-ids.js';
 import { nameSearch } from './name-search.js';
 import { taskKeys } from './task-names.js';
 
-/** Each state is also a flag of its own. */
+/** The filter flags. Each job state is also a flag, such as `--failed`. */
 export interface FilterFlags extends Partial<Readonly<Record<JobState, boolean>>> {
   readonly all?: boolean;
   readonly task?: readonly string[];
@@ -30,7 +30,7 @@ export interface FilterFlags extends Partial<Readonly<Record<JobState, boolean>>
   readonly since?: Date;
 }
 
-/** A job must match each member that is set. */
+/** A filter for jobs. A job must match each field that is set. */
 export interface JobFilter {
   /** The task names as the user typed them. */
   readonly tasks?: readonly string[] | undefined;
@@ -38,7 +38,7 @@ export interface JobFilter {
   readonly onlyWarns?: boolean | undefined;
   /** Task keys, in place of `tasks`. */
   readonly keys?: readonly string[] | undefined;
-  /** A part of the job's name. */
+  /** Text that the job's name must contain. */
   readonly find?: string | undefined;
   readonly states?: readonly JobState[] | undefined;
   /**
@@ -56,8 +56,8 @@ export interface Selection {
 }
 
 /**
- * The broker's lists for each state. They are in the order of a job's life, so that a job that advances during the
- * search is still found.
+ * Maps each state that users see to the broker's job lists. The lists are in the order in which a job passes through
+ * them, so that a job that advances during the search is still found.
  */
 export const LISTS: Readonly<Record<JobState, readonly string[]>> = {
   waiting: ['scheduled', 'retryable', 'available'],
@@ -167,16 +167,17 @@ async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean,
       const listed = timely.filter((job) => wholeOf(job) === undefined);
       missing -= keep(listed.filter((job) => job.session_id === undefined).map((job) => entryOf([job])));
       missing -= keep(await readSessions(listed));
-      // An older job ends the search only in a list of finished jobs, because no other list is sorted by that time.
+      // Stop at a job from before `since` only in a list of finished jobs, because the other lists have a different
+      // order.
       if (missing <= 0 || (timely.length < page.length && page[0]?.completed_at !== null)) break;
     }
   }
-  // A job that was ended between two ops has no cancelled op.
+  // Search the closed sessions too, because a gateway's job that was ended between two ops has no cancelled op.
   for (const reason of states.includes('cancelled') ? EARLY_ENDINGS.keys() : []) {
     const sessions = await closedSessions(client, reason, since);
     keep(await readSessions(sessions.map((session) => ({ session_id: String(session['session_id']) }))));
   }
-  // Between two ops a session has no running job.
+  // Search the open sessions too, because a session has no running job between two ops.
   if (isLive)
     for await (const page of inspectPages(client, 'sessions', { state: 'open' }))
       keep((await readSessions(page)).filter(({ createdAt }) => Date.parse(createdAt) >= since));

@@ -6,10 +6,13 @@ import { findEntries, inBatches, type JobEntry } from './history.js';
 
 /** Characters of an id that are shown and usually suffice. */
 export const ID_SHOWN = 8;
-/** Bencher's ids are UUIDv7: 8 characters are the same for 65 s, and 12 for one millisecond. */
+/**
+ * How many characters of a Bencher id are shown. These ids are UUIDv7, whose first 8 characters stay the same for 65 s,
+ * and whose first 12 change every millisecond.
+ */
 const TIMED_ID_SHOWN = 12;
 
-/** What a user needs to type of an id. */
+/** Returns the prefix of an id that commands show, which is usually enough for a user to name the job. */
 export function shortId({ id, from }: { readonly id: string; readonly from?: JobEntry['from'] }): string {
   return from === 'bencher' ? withoutDashes(id).slice(0, TIMED_ID_SHOWN) : id.slice(0, ID_SHOWN);
 }
@@ -17,7 +20,7 @@ export function shortId({ id, from }: { readonly id: string; readonly from?: Job
 /** {@link shortId}, or a function that shows more of an ambiguous id. See unique-ids.ts. */
 export type IdFormat = typeof shortId;
 
-/** The broker's form of a UUID, such as the id of a Bencher job. */
+/** Removes the dashes from a UUID, such as the id of a Bencher job, because the broker stores it without them. */
 export function withoutDashes(id: string): string {
   return id.replaceAll('-', '').toLowerCase();
 }
@@ -30,7 +33,7 @@ export async function findJob(client: BrokerClient, id: string): Promise<JobEntr
   let found = await findEntries(client, id);
   const plain = withoutDashes(id);
   if (found.length === 0 && plain !== id && plain.length >= 4) found = await findEntries(client, plain);
-  // Until a benchmark has its image, the broker knows only the pull.
+  // Search for the job that pulls a benchmark's image, because the broker knows no other job until the pull has ended.
   if (found.length === 0 && plain.length >= TIMED_ID_SHOWN)
     found = (await findEntries(client, pullIdOf(plain))).filter(({ from }) => from === 'bencher');
   const [job] = found;

@@ -5,16 +5,16 @@ import type { JobEntry } from './history.js';
 
 type Named = Pick<JobEntry, 'from' | 'what' | 'name' | 'org'>;
 
-/** What our gateway sends for a job that names no organisation. */
+/** The organisation that a reelhost gateway sends for a job that names none. */
 const NO_ORG = 'default';
 
-/** "Podcast 12 (acme)", or "SEED=… python3 train.py". */
+/** Formats a job's name, as in "Podcast 12 (acme)" or "SEED=… python3 train.py". */
 export function jobName({ what, name, org }: Omit<Named, 'from'>, envNames: readonly string[] = []): string {
   const title = name ?? `${envNames.map((each) => `${each}=… `).join('')}${what}`;
   return `${title}${org === undefined || org === NO_ORG ? '' : ` (${org})`}`;
 }
 
-/** "encode", or "part-2 > encode" for a nested step. */
+/** Formats a step's name, as in "encode", or "part-2 > encode" for a nested step. */
 export function stepName(path: readonly string[]): string {
   return path.join(' > ');
 }
@@ -24,7 +24,7 @@ export function markedName(job: Named, envNames?: readonly string[]): string {
   return `${job.from === 'local' ? '' : `[${job.from}] `}${jobName(job, envNames)}`;
 }
 
-/** The name in the list of `jobs`, before a terminal's width cuts it. */
+/** Returns the job's name as `jobs` lists it, before it is truncated to the terminal's width. */
 export function listedName(job: JobEntry, stateDir: string | undefined): string {
   return plain(markedName(job, stateDir === undefined ? [] : envNamesOf(stateDir, job.id)));
 }

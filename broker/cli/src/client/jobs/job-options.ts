@@ -12,7 +12,7 @@ import { findJobs, singleJobIds } from './job-ids.js';
 /** The flags that set a job's options. Durations are in milliseconds. */
 export interface JobFlags extends JobLabels {
   readonly priority?: number;
-  /** Ids as they were typed. */
+  /** The job ids of `--after`, as the user typed them. */
   readonly after?: readonly string[];
   readonly runIf?: EnqueueRequest['runIf'];
   readonly uses?: Readonly<Record<string, number>>;

@@ -13,7 +13,10 @@ export function nameSearch(client: Broker, text: string | undefined): (job: JobE
   return (job) => searchForm(listedName(job, stateDir)).includes(wanted);
 }
 
-/** Upper case comes last, because the lower case of a sigma depends on its position. NFC keeps "e" from matching "é". */
+/**
+ * Normalizes a text for a search that ignores case. It ends in upper case, because the lower case of a Greek sigma
+ * depends on its position in the word. NFC keeps "e" from matching "é".
+ */
 function searchForm(text: string): string {
   return text.normalize('NFD').toLowerCase().toUpperCase().normalize('NFC');
 }

@@ -37,7 +37,7 @@ export async function taskKeys(
     const recent = (await inspect(client, 'jobs', { limit: JOBS_FOR_ADVICE })).data.map(({ task }) => task);
     const known = [...new Set([...served, ...recent])].map((task) => jobTypeOfTask(task) ?? task);
     const meant = nearest(name.toLowerCase(), [...known, ...TASK_ALIASES.keys()]);
-    // Without a host, a task that has no jobs cannot be told from a wrong name.
+    // Accept the name while no host runs, because a task without jobs cannot then be distinguished from a wrong name.
     if (meant === undefined && !hostRuns) return [name];
     const advice = meant === undefined ? 'see: reelhost status' : `did you mean ${meant}?`;
     const problem = `no job has the task "${name}", and no executor serves it; ${advice}`;

@@ -10,7 +10,7 @@ import { type Broker, inspect, inspectPages } from '../connect/connection.js';
 import { inBatches, type JobEntry } from './history.js';
 import { ID_SHOWN, type IdFormat, shortId, withoutDashes } from './job-ids.js';
 
-/** A job whose id is shown. The ids in its reasons, and that of a step's job, may be shown too. */
+/** A job whose id is shown. The ids in its wait and failure reasons may be shown too, as may a step's `root`. */
 export type ShownJob = Pick<JobEntry, 'id'> & Partial<JobEntry>;
 
 /**
@@ -22,13 +22,16 @@ const PAGE = 500;
 /** For more ids than this, reading the whole list may cost less than a query for each. */
 const FEW_IDS = 100;
 
-/** Where `findEntries` searches for an id. */
+/** One of the broker's lists in which `findEntries` searches for an id. */
 interface Scope {
   readonly what: 'jobs' | 'sessions';
   readonly topLevel?: true;
-  /** How many matches of a prefix to read. A session also matches by its other labels. */
+  /** How many matches of a prefix to read. Sessions need more, because a prefix also matches their other labels. */
   readonly limit: number;
-  /** How many rows of the whole list cost as much as a query for one id. Sessions have no index. */
+  /**
+   * How many rows of the whole list cost as much to read as a query for one id. It is infinite for sessions, which have
+   * no index.
+   */
   readonly rowsPerQuery: number;
 }
 

@@ -12,7 +12,7 @@ export interface Waiting {
   readonly until: string | null;
 }
 
-/** "waiting for resource gpu, held by job 1a2b3c4d". Times are local. */
+/** Describes a wait, as in "waiting for resource gpu, held by job 1a2b3c4d". Times are local. */
 export function waitText({ reason, message, until }: Waiting, formatId?: NamedIdFormat): string {
   if (until === null) return `waiting for ${withShortIds(message, formatId)}`;
   const when = `until ${formatMoment(new Date(until))} (${formatDuration(Date.parse(until) - Date.now())})`;

@@ -9,7 +9,7 @@ const MAX_TIMER_MS = 2 ** 31 - 1;
 
 export interface JobWait {
   readonly jobs: readonly JobHandle[];
-  /** Ends the wait. */
+  /** The wait ends when this promise settles. */
   readonly ended: Promise<unknown>;
   readonly interrupt: AbortSignal;
   /** An interrupt cancels the jobs. Otherwise it only ends the wait. */
@@ -33,7 +33,8 @@ export async function awaitJobs(client: BrokerClient, wait: JobWait): Promise<vo
   if (only !== undefined) void followProgress(only, (report) => unfinished.size === 0 || wait.show(report));
   const first = (): string => unfinished.values().next().value?.jobId ?? '';
   const endNotes = line && showWaits(client, first, line);
-  // Skip the check if there is a timeout, because a broker before 0.7.0 would still report the wait as endless.
+  // Check for an endless wait only without a timeout, because a broker before 0.7.0 would report a timed wait as
+  // endless too.
   const endless = wait.timeoutMs === undefined ? new EndlessWait(client, first) : undefined;
   try {
     await untilEnd(Promise.race([ended, endless?.found ?? ended]), interrupt, wait.timeoutMs);

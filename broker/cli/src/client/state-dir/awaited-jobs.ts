@@ -11,7 +11,7 @@ export function setAwaited(stateDir: string, jobId: string, awaited: boolean): v
     if (awaited) writeFileSync(file, '', { mode: 0o600 });
     else rmSync(file, { force: true });
   } catch {
-    // A full disk must not end the watch. The broker reports it when the job is submitted.
+    // A full disk must not end the watch. The broker reports the full disk when the job is submitted.
   }
 }
 

@@ -40,7 +40,7 @@ export interface BridgeStatus {
   readonly reason: string | null;
   /** The bridge's own advice while it is not healthy. */
   readonly fix: string | null;
-  /** When it tries to connect next. Null unless it waits for that. */
+  /** When the bridge next tries to connect. Null unless it is waiting to reconnect. */
   readonly nextAttemptAt: string | null;
   /** The address that it connects to. */
   readonly gateway: string | null;
@@ -71,7 +71,7 @@ export interface BridgeStatus {
   readonly model?: ModelRelayView;
 }
 
-/** A file of this kind before its values have been checked. */
+/** The parsed JSON of a file of type `File`, before its values have been validated. */
 type Unread<File> = { readonly [Name in keyof File]?: unknown };
 
 /** Reads the file. A missing or broken file does not throw. */

@@ -31,8 +31,8 @@ function readEvent(line: string): LoggedEvent | null {
 }
 
 /**
- * Formats an event as lines, with all but the first indented. Returns none for an event that is not shown. An event
- * without a sentence of its own is shown only from the level `shownFrom`.
+ * Formats an event as lines, with all but the first indented. Returns none for an event that is not shown. An event for
+ * which no readable message is defined is shown only if its level is at least `shownFrom`.
  */
 export function eventLines(event: LoggedEvent, shownFrom: number, colors: Colors): string[] {
   const sentence = sentenceOf(event, shownFrom);

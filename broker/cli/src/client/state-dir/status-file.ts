@@ -42,9 +42,12 @@ export interface UpPartStatus {
   /** A fingerprint that distinguishes the process from a later one with the same id. See @reelhost/daemon/processes. */
   readonly mark: string | null;
   readonly restarts: number;
-  /** When it starts again, in Unix milliseconds. Null unless it waits for that. A resident executor then still waits for its turn. */
+  /**
+   * When the component starts again, in Unix milliseconds. Null unless a start is scheduled. After that time, a
+   * resident executor must still wait for its resources.
+   */
   readonly startsAt: number | null;
-  /** Why `up` has given up on it. */
+  /** Why `up` has given up on the component. */
   readonly reason: string | null;
   /** Why the component last failed, usually in words from its own log or standard error. */
   readonly lastError: string | null;
@@ -116,7 +119,8 @@ export function writeUpStatus(stateDir: string, content: Omit<UpStatus, 'schema'
 export function readUpStatus(stateDir: string): UpStatus | null {
   try {
     const status = JSON.parse(readHostFile(stateDir, 'upStatus')) as UpStatus;
-    // This process would have written `boot`, so a file without it is from an earlier owner of the pid.
+    // A file without `boot` is from an older release. If it has this process's pid, an earlier process with the same
+    // pid wrote it.
     const isStale = status.boot === undefined ? status.pid === process.pid : isEarlierBoot(status.boot);
     return status.schema === 'reelhost.up-status/1' && !isStale ? status : null;
   } catch {

@@ -13,11 +13,11 @@ export interface PauseChange {
   readonly now?: boolean | undefined;
   readonly note?: string | undefined;
   readonly forMs?: number | undefined;
-  /** Take over the end and the note of the pause in force, unless this one has its own. */
+  /** Whether the new pause keeps the current pause's end time and note, where it does not set its own. */
   readonly inherits?: boolean | undefined;
 }
 
-/** `paused until 18:00: it works Mon-Fri 18:00-08:00 only`. */
+/** Describes whether the host may take work, as in `paused until 18:00: it works Mon-Fri 18:00-08:00 only`. */
 export function describeGate({ isOpen, code, note, until }: WorkGate, remedy = '"reelhost resume" ends it'): string {
   if (isOpen) return 'may run now';
   const end = until === null ? '' : ` until ${formatMoment(new Date(until))}`;
@@ -36,7 +36,10 @@ export function writePause(stateDir: string, change: PauseChange | null): void {
   writeHostFile(stateDir, 'bridgeControl', control);
 }
 
-/** Records in the pause in force until when `leave` waits for the gateway's jobs. Undefined removes that time. */
+/**
+ * Stores `leavesBy` in the owner's current pause. It is the time until which `reelhost leave` waits for the gateway's
+ * jobs. Undefined removes that time.
+ */
 export function writeLeavesBy(stateDir: string, leavesBy: string | undefined): void {
   const gate = readGate(stateDir);
   if (gate.code !== 'owner' || gate.leavesBy === leavesBy) return;
@@ -58,8 +61,8 @@ function fieldsOf(change: PauseChange, earlier: PauseFields): PauseFields {
 }
 
 /**
- * Returns the fields that a new pause may inherit. The pause of `leave` passes none on, because the owner's pause must
- * outlast it.
+ * Returns the fields of the current pause that a new pause may inherit. A pause that `reelhost leave` has set yields
+ * none, because the owner's new pause must outlast that command.
  */
 function pauseInForce(stateDir: string): PauseFields {
   const { code, note } = readGate(stateDir);

@@ -11,10 +11,10 @@ import { readStepViews } from './steps.js';
 const KEPT_NAMES = 5;
 const KEPT_WARNINGS = 2;
 
-/** The steps that the next attempt of a job will not run. Those inside such a step are left out. */
+/** The steps that the next attempt of a job will not run. Steps nested within these are not listed. */
 export interface SkippedSteps {
   readonly done: readonly string[];
-  /** The failed steps that the script had gone past before it was interrupted. */
+  /** The steps that failed, but after which the script went on until it was interrupted. */
   readonly failed: readonly string[];
 }
 
@@ -49,7 +49,7 @@ export function listed(names: readonly string[]): string {
   return ends(names.map(quoted), KEPT_NAMES, (left) => `${left} more`).join(', ');
 }
 
-/** `id` is that of the outermost job. */
+/** Returns the advice on how to run all steps again. `id` is the id of the outermost job. */
 export function afreshAdvice(id: string): string {
   return `to run all steps afresh: reelhost rerun ${shortId({ id })}`;
 }
@@ -94,7 +94,7 @@ function quoted(name: string): string {
   return `"${plain(name)}"`;
 }
 
-/** The first and the last `kept` items, with a text for those between them. */
+/** Returns the first and the last `kept` items, with the text from `between` in place of the omitted ones. */
 function ends(items: readonly string[], kept: number, between: (left: number) => string): string[] {
   const left = items.length - 2 * kept;
   return left <= 1 ? [...items] : [...items.slice(0, kept), between(left), ...items.slice(-kept)];

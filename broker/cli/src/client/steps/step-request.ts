@@ -44,21 +44,21 @@ export async function startAfresh(client: BrokerClient, parent: string): Promise
 
 /** Warns on standard error if a step before this replayed one has run again. */
 export async function warnIfStale(client: BrokerClient, jobId: string): Promise<void> {
-  // `jobs ID` warns too, so a broker that has just gone must not fail the step.
+  // Ignore errors, because a broker that has just stopped must not fail the step. `jobs ID` shows the warning too.
   const answer = await inspect(client, 'job', { id: jobId }).catch(() => undefined);
   const warning = answer && staleWarning(answer.data);
   if (warning !== undefined) printNotice(`reelhost: ${warning}`);
 }
 
 /**
- * Returns the exit code for replaying a step that its script had stopped, or undefined for any other error. Such a step
- * has no exit code of its own, so it gets that of `timeout`, which is what the script most often saw.
+ * Returns the exit code for a replayed step that its script had stopped, or undefined for any other error. Such a step
+ * has no exit code, so it gets the code of the `timeout` program, which most often stopped the original run.
  */
 export function stoppedStepCode(error: OutcomeError): number | undefined {
   return isInterruptedStep(error) ? TIMEOUT_EXIT_CODE : undefined;
 }
 
-/** Undefined without `--step`. */
+/** Returns the step that `--step` names, or undefined without that flag. */
 export function stepOf({ step }: { readonly step?: string | undefined }): Step | undefined {
   return step === undefined ? undefined : { name: step, parent: enclosingJob() };
 }
@@ -73,8 +73,9 @@ export function openJobHost(options: PathOptions): Promise<BrokerClient> {
 }
 
 /**
- * Returns the step's options for `enqueue`. `work` is whatever decides the result besides the task and the arguments.
- * It must be the same in each attempt of the parent, so it holds neither the inherited environment nor an id.
+ * Returns the step's options for `enqueue`. `work` holds whatever decides the step's result besides its task and
+ * arguments. It must be the same in each attempt of the parent job, so it must not include the inherited environment or
+ * an id.
  */
 export function stepTerms(step: Step, work: unknown): Pick<EnqueueRequest, 'parent' | 'step' | 'fingerprint'> {
   const { name, parent } = step;
@@ -140,7 +141,10 @@ export async function asStepError(
   return new CommandError(ExitCode.usage, message, { cause: error });
 }
 
-/** The last line of a step that has not succeeded. It becomes the error of a script that ends with it. */
+/**
+ * Returns the last line to print for a step that has not succeeded. If the script exits right afterwards, this line
+ * becomes the error of the script's job.
+ */
 export function stepFailure(step: Step, { type, message }: OutcomeError): string {
   if (type === 'cancelled') return `reelhost: step "${step.name}" is cancelled`;
   const advice =

@@ -6,11 +6,14 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { BrokerClient } from '@reelhost/sdk';
 
-/** The wait for the reply to a cancel, since the broker may be unavailable. It is half of a stopping script's 2 s. */
+/**
+ * The longest wait for the reply to a cancel, since the broker may be unavailable. A script that is being stopped has 2
+ * s to exit, and this is half of that.
+ */
 const STOP_WITHIN_MS = 1_000;
 /**
- * The wait for a cancelled step's program to exit. The script's trap runs only afterwards, and may have just 2 s in
- * all.
+ * The longest wait for a cancelled step's program to exit. It is short, because the script's signal trap runs only
+ * afterwards, and the script may have just 2 s to exit.
  */
 const EXIT_WITHIN_MS = 250;
 
@@ -21,8 +24,9 @@ export class StepSignals {
   constructor(private readonly client: BrokerClient) {}
 
   /**
-   * Lets a signal cancel this job. Call it in the same turn as `enqueue`: the step can start before the reply arrives,
-   * and the cancel must not overtake the request. Call it again if the reply names a recorded job.
+   * Makes SIGINT and SIGTERM cancel this job. Call it in the same turn of the event loop as `enqueue`, because the step
+   * can start before the reply arrives, and the cancel must not be sent before the request. Call it again if the reply
+   * names the job of an earlier attempt.
    */
   cover(jobId: string): void {
     if (this.#jobId === '') process.on('SIGINT', this.#onSignal).on('SIGTERM', this.#onSignal);

@@ -17,7 +17,7 @@ import { fewWarnings } from './few-warnings.js';
 import { hasSucceeded, listed, staleWarnings } from './step-replays.js';
 import { readStepViews } from './steps.js';
 
-/** A host that stops with its last job may be gone before it answers. */
+/** The longest wait for the warnings, because a host that stops after its last job may be gone before it answers. */
 const ANSWER_WITHIN_MS = 5_000;
 
 type Label = readonly [id: string, label: string];
@@ -40,7 +40,10 @@ export async function readStepWarnings(client: BrokerClient, ids: readonly strin
   return [...executorWarnings(client, labels), ...ofSteps.flatMap(({ warnings }) => warnings)];
 }
 
-/** What executors have noted for jobs that are done, in a few lines. @param labels what to call each job, by id */
+/**
+ * Returns the executors' warnings about successful jobs, shortened to a few lines.
+ * @param labels what to call each job, by id
+ */
 export function executorWarnings(
   { terms }: Pick<BrokerClient, 'terms'>,
   labels: ReadonlyMap<string, string>,
@@ -80,7 +83,7 @@ async function replayWarnings(client: BrokerClient, id: string, steps: readonly 
   const names = (hasSucceeded(job) ? abandonedSteps(job, steps) : []).map(({ step_path: path = [] }) => stepName(path));
   if (names.length === 0) return warnings;
   const what = `${shortId(job)} is done without ${count(names.length, 'step')} that an earlier attempt left unfinished`;
-  // A new job alone would not help, because the script would find the same files.
+  // Advise removing the files first, because a rerun of the script would find the same incomplete files.
   const advice = `remove any incomplete files, then: reelhost rerun ${shortId(job)}`;
   return [...warnings, `warning: ${what}: ${listed(names)}; ${advice}`];
 }

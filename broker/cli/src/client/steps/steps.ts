@@ -8,7 +8,7 @@ import { type IdFormat, shortId } from '../jobs/job-ids.js';
 import { jobName, stepName } from '../jobs/job-names.js';
 import { withCommandTitles } from '../jobs/queued-command.js';
 
-/** The broker's largest page. */
+/** The maximum number of jobs that the broker returns in one page. */
 const PAGE = 500;
 
 /** All recorded steps of a job or of a step, nested ones too, in the order of their first use. */
@@ -31,7 +31,7 @@ export async function readStepViews(client: Broker, root: string): Promise<JobVi
   return all;
 }
 
-/** "step encode of job 1a2b3c4d (talk.mov)". Undefined for a job that is no step. */
+/** Returns a text such as "step encode of job 1a2b3c4d (talk.mov)", or undefined if the job is not a step. */
 export async function describeStep(
   client: Broker,
   { root, stepPath = [] }: JobEntry,
@@ -43,7 +43,7 @@ export async function describeStep(
   return `step ${stepName(stepPath)} of job ${formatId({ id: root })}${name}`;
 }
 
-/** Why `reelhost COMMAND` does not take this job. Undefined for a job that is no step. */
+/** Explains why `reelhost COMMAND` does not accept a step. Returns undefined if the job is not a step. */
 export function stepRefusal({ root }: JobEntry, command: string): string | undefined {
   return root && `it is a step; name its job: reelhost ${command} ${shortId({ id: root })}`;
 }
