@@ -60,7 +60,7 @@ export class Engine {
   readonly #keepalive: Keepalive;
   readonly #lookahead = new Lookahead();
   readonly #warned = new Set<string>();
-  /** The end of the last session of each execution. */
+  /** By execution id, a promise that settles when that execution's latest session has ended. */
   readonly #executions = new Map<string, Promise<unknown>>();
 
   /** Makes no request. @throws TypeError if the address is wrong or the token is missing */
@@ -195,7 +195,7 @@ export class Engine {
   }
 
   #warn(text: string): void {
-    // Reasons that differ only in their figures are one warning.
+    // Warnings that differ only in their numbers count as the same warning.
     const kind = text.replace(/\b\d+\b/g, '');
     if (this.#warned.has(kind)) return;
     this.#warned.add(kind);
@@ -256,8 +256,9 @@ export class Engine {
 }
 
 /**
- * Lifts the gateway's idle limit, because between two ops an encode or a sent task transfers files, which may take
- * hours. If this process dies, `abandonAfterSec` frees the runner. The idle limit stays if it would do that sooner.
+ * Raises the job's idle limit to its whole time limit, because an encode or a sent task may transfer files for hours
+ * between two ops. If this process dies, `abandonAfterSec` frees the runner instead. The order stays unchanged if the
+ * default idle limit would free the runner sooner.
  */
 function withoutIdleLimit(order: JobOrder): JobOrder {
   const { abandonAfterSec = Number.POSITIVE_INFINITY, timeoutSec } = order;

@@ -20,7 +20,7 @@ export interface WorkOptions {
   readonly onRestart?: 'repeat' | 'continue';
   /** Names a part of the execution. */
   readonly stepId?: string;
-  /** The folder of the store for the files of this work. Default: the execution. */
+  /** The folder in the store for the files of this work. Default: the execution id. */
   readonly projectId?: string;
   /** Restricts the work to an organisation's own runners, or to the gateway's pool. Default: see `orgId`. */
   readonly target?: Target;
@@ -36,7 +36,7 @@ export interface WorkOptions {
   readonly stalledAfterSec?: number;
   /**
    * The gateway ends the job this long after this process last renewed it. Default 45. With an `executionId`, the
-   * default applies only if other work waits.
+   * default applies only while other work is waiting at the gateway.
    */
   readonly abandonAfterSec?: number;
   /** How long the session may live. Default and maximum: four hours. */

@@ -5,7 +5,7 @@
 
 export { BENCHMARK_TASK, PREPARE_TASK } from '@reelhost/protocol/internal';
 
-/** The progress stage from the first iteration on. */
+/** The `stage` that a benchmark reports in its progress once its first iteration has begun. */
 export const RUNNING_STAGE = 'running';
 
 export type BenchmarkImage = {
@@ -35,7 +35,7 @@ export type BenchmarkArgs = {
   readonly sizesOnly?: boolean | undefined;
   /** The time limit of each iteration, from the start of its program. */
   readonly timeoutSec: number;
-  /** All iterations together, with the setup of their containers, get `timeoutSec` plus this. Default 0. */
+  /** Extra time for setting up containers: all iterations together may take `timeoutSec` plus `graceSec`. Default 0. */
   readonly graceSec?: number | undefined;
   readonly cpu: number;
   readonly memoryBytes: number;
@@ -67,12 +67,15 @@ export type BenchmarkResult = {
   /** The iterations, including one that failed or was stopped. */
   readonly iterations: readonly BenchmarkIteration[];
   readonly failure?: { readonly code: string; readonly message: string };
-  /** With `failure`: makes the broker list the job as failed, with this reason. */
+  /** Set together with `failure`. It makes the broker list the job as failed, with `stderrTail` as the reason. */
   readonly exitCode?: number;
   readonly stderrTail?: string;
 };
 
-/** The id of the job that pulls a benchmark's image. Each hex digit is inverted, so a prefix maps to a prefix. */
+/**
+ * Returns the id of the job that pulls a benchmark's image. Each hex digit is inverted on its own, so an abbreviated
+ * benchmark id gives the abbreviated id of the pull job.
+ */
 export function pullIdOf(benchmarkId: string): string {
   return benchmarkId.replace(/[0-9a-f]/g, (digit) => (15 - Number.parseInt(digit, 16)).toString(16));
 }

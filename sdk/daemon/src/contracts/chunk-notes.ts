@@ -1,6 +1,6 @@
 /**
- * Reads and writes the notes of kept-chunks.ts. They are in the state directory, so a read never waits for a user's
- * disk.
+ * Reads and writes the notes that record where each chunked encode keeps its chunks (see kept-chunks.ts). The notes are
+ * in the state directory, so reading one never waits for a user's disk.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
@@ -30,7 +30,7 @@ export function chunkParentOf(stateDir: string, jobId: string): string | undefin
   return note && dirname(note.folder);
 }
 
-/** Whether the job has chunks on a disk that answers soon. */
+/** Whether the job has a folder of chunks, on a disk that responds within the time limit of {@link answersSoon}. */
 export async function hasReachableChunks(stateDir: string, jobId: string): Promise<boolean> {
   const parent = chunkParentOf(stateDir, jobId);
   return parent !== undefined && (await answersSoon(parent));

@@ -33,15 +33,21 @@ export interface OrderedCommand {
   readonly outputs?: readonly string[] | undefined;
   /** Standard error goes to the pipe of standard output. */
   readonly mergeOutput?: boolean | undefined;
-  /** The job's `--retries`, for `rerun`. The broker's number also counts the attempts before a `retry`. */
+  /**
+   * The job's `--retries`, kept for `reelhost rerun`. The broker's limit of attempts cannot replace it, because that
+   * limit also counts the attempts before a `reelhost retry`.
+   */
   readonly retries?: number | undefined;
-  /** What `rerun` must know once the other files are gone. Absent before 0.4.0. */
+  /** What `reelhost rerun` must know once the order's files `env` and `stdin` are removed. Absent before 0.4.0. */
   readonly given?: {
     /** The names of the submitter's own variables. */
     readonly inherited: readonly string[];
     /** The names of `--env NAME`. */
     readonly named: readonly string[];
-    /** From `--env NAME=VALUE`. Null unless the value is a placeholder, because any other may be a secret. */
+    /**
+     * The variables of `--env NAME=VALUE`. Only a value that is a placeholder is kept. Any other is stored as null,
+     * because it may be a secret.
+     */
     readonly templates: Readonly<Record<string, string | null>>;
     readonly hasStdin: boolean;
   };

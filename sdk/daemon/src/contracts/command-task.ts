@@ -58,7 +58,10 @@ function namesOf(parts: readonly (string | Placeholder)[]): string[] {
   return [...new Set(parts.flatMap((part) => (typeof part === 'string' ? [] : part.name)))];
 }
 
-/** Why a task cannot be served, or undefined. The message continues a sentence that starts with the key. */
+/**
+ * Returns why a `[[task]]` is invalid, or undefined if it is valid. `message` is worded to follow the name of the
+ * invalid `key`, as in "name must have …".
+ */
 export function commandTaskProblem(
   name: string,
   command: readonly string[],

@@ -1,7 +1,7 @@
 /**
- * Defines how an executor reports to `reelhost health` that a fault of the host keeps it from working. It withdraws its
- * tasks and registers this one instead, with the fault as attributes. The fault therefore ends with the executor's
- * connection, and is never stale.
+ * Defines how an executor reports to `reelhost health` that a fault of the host keeps it from working. The executor
+ * withdraws its tasks and registers {@link EXECUTOR_FAULT_TASK} instead, with the fault as attributes. The report
+ * therefore ends with the executor's connection, and is never stale.
  */
 
 export const EXECUTOR_FAULT_TASK = 'reelhost.fault.v1';

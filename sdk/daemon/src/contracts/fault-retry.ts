@@ -11,7 +11,7 @@ import type { ExecutorFault } from './executor-fault.js';
  */
 export const RETRY_FAULTS_VARIABLE = 'REELHOST_RETRY_FAULTS';
 
-/** The attributes of the fault of such an executor. */
+/** The fault that a built-in executor reports while it keeps retrying. */
 export type RetriedFault = ExecutorFault & {
   /** The start of the latest attempt that found the fault, in Unix milliseconds. */
   readonly triedAt: number;

@@ -33,7 +33,7 @@ export class GatewayContact {
   #recordedAt = 0;
   #failingSince: number | undefined;
 
-  /** @param countsFrom an answer before this time does not make the gateway known */
+  /** @param countsFrom Unix milliseconds. {@link isKnown} ignores a recorded answer from before this time */
   constructor(
     private readonly stateDir: string | undefined,
     private readonly gateway: string,

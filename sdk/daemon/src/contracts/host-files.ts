@@ -14,7 +14,7 @@ import { bootId } from '../platform/boot.js';
 export interface BrokerAddressFile {
   readonly schema: 'reelhost.broker-address/1';
   readonly socket: string;
-  /** The persistent socket and the process that listens on it, if a logout removes `socket`. */
+  /** The broker's persistent socket and the process that listens on it. Set if a logout would remove `socket`. */
   readonly lasting?: { readonly socket: string; readonly pid: number; readonly mark: string | null };
 }
 
@@ -77,7 +77,7 @@ export interface ModelRelayView {
   readonly models: readonly string[];
   /** Why the latest request for the server's models failed. */
   readonly problem: string | null;
-  /** The limit of `active`. */
+  /** The maximum number of requests that the model server gets at once. */
   readonly concurrency: number;
   /** Requests that the server is working on. */
   readonly active: number;
@@ -112,7 +112,7 @@ export interface BridgeJob {
    * 0.5.0.
    */
   readonly isReplayed?: boolean | undefined;
-  /** After a cancel of this job, the host takes no job from the gateway for 2 minutes. */
+  /** Whether cancelling this job makes the host take no job from the gateway for 2 minutes. */
   readonly drainsAfterCancel?: boolean;
   /**
    * Set only if `pause --now` keeps the job. Unless the pause is over by this time, the job fails or loses its Remotion
@@ -150,7 +150,10 @@ export interface BridgeControlFile {
   readonly until?: string;
   /** The pause also ends when the host reaches this uptime. Since 0.5.0. */
   readonly untilUptimeSec?: number;
-  /** Until then `reelhost leave` waits for the gateway's jobs, so the bridge lets them run. Since 0.7.0. */
+  /**
+   * The time until which `reelhost leave` waits for the gateway's jobs. The bridge lets those jobs run until then.
+   * Since 0.7.0.
+   */
   readonly leavesBy?: string;
   readonly requestedAt: string;
 }
@@ -230,8 +233,9 @@ export function readHostFile(stateDir: string, name: keyof typeof HOST_FILES): s
 }
 
 /**
- * Replaces a file as a whole. One with a `pid` describes a running process: it gets the field `boot` and no flush,
- * because it means nothing after a reboot. @throws the error of the file system
+ * Replaces a host file atomically. Content with a `pid` describes a running process, and means nothing after a reboot,
+ * so it gets the field `boot` and is not flushed.
+ * @throws the error of the file system
  */
 export function writeHostFile(stateDir: string, name: keyof typeof HOST_FILES, content: object): void {
   const isStatus = 'pid' in content;

@@ -1,5 +1,6 @@
 /**
- * Parses the placeholders that the broker's order fills: the units that a job holds, and its dependencies' outcomes.
+ * Parses the placeholders whose values come from the broker: `{uses.…}` for the units that a job holds, and `{after.…}`
+ * for the outcomes of its dependencies.
  */
 
 export type DependencyField = 'id' | 'state' | 'stdout' | 'result' | 'error';
@@ -45,7 +46,7 @@ export type JobDemands = {
   readonly units: string[];
   /** The minimum number of dependencies. */
   readonly after: number;
-  /** A placeholder without a number, which allows only one dependency. */
+  /** An `{after.…}` placeholder without a number, or null. A job that uses one may have only one dependency. */
   readonly single: string | null;
 };
 

@@ -53,7 +53,8 @@ export function freeChunks(stateDir: string, jobId: string): void {
 }
 
 /**
- * Removes a job's chunks. If their disk is unavailable, the note stays for {@link sweepChunks}.
+ * Removes a job's chunks. If their disk is unavailable, the note of their folder stays, so that {@link sweepChunks} can
+ * remove them later.
  * @returns whether a folder was removed
  */
 export async function removeChunks(stateDir: string, jobId: string): Promise<boolean> {

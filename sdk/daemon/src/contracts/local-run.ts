@@ -33,13 +33,19 @@ export interface LocalRunOrder {
   readonly found?: FoundFile;
   /** The executor plans the command for this input. `argv` then only names the input and the output. */
   readonly preset?: PresetOrder | undefined;
-  /** A read error does not fail the user's own command. A preset has this in `preset`. */
+  /**
+   * Whether a read error in an input is tolerated, for a command that the user typed. A preset has its own option in
+   * `preset`.
+   */
   readonly allowDamaged?: boolean | undefined;
   /** The user's group, which `newgrp` may have changed. */
   readonly gid?: number | undefined;
   /** The part of the user's environment that ffmpeg gets. */
   readonly variables?: Readonly<Record<string, string>> | undefined;
-  /** The ffmpeg that the user's shell would run, without links. It is compared, never started. */
+  /**
+   * The real path of the ffmpeg that the user's shell would run. The executor compares it with its own ffmpeg, and
+   * never starts it.
+   */
   readonly ffmpeg?: string | undefined;
   readonly pipes?: LocalPipes | undefined;
   /** Default: chunks only for a preset with a long input. */
@@ -48,20 +54,20 @@ export interface LocalRunOrder {
   /** What the parts of a chunked encode inherit from the job. */
   readonly terms?: StepTerms | undefined;
   /**
-   * Set if this job is a part of a chunked encode. It runs only while that encode has its folder, and the input has the
-   * fingerprint `mark`.
+   * Set if this job is a part of a chunked encode. The part runs only while the encode still has its folder of chunks,
+   * and the input still has the fingerprint `step.mark`.
    */
   readonly step?: StepOrder | undefined;
   /** Nothing is encoded: this job removes what the cancelled job with this id has left at `gateway`. */
   readonly clears?: string | undefined;
 }
 
-/** What ties a part, which these names call a step, to its chunked encode. */
+/** Links a part to its chunked encode. In the names of this file, "step" means such a part. */
 export interface StepOrder {
   readonly of: string;
   readonly input: string;
   readonly mark: string;
-  /** A kill of this job would fail the whole encode, so the job may wait for memory instead. */
+  /** The encode would not retry this part after a kill, so the part may wait for free memory instead of failing. */
   readonly isLastTry?: boolean;
 }
 
@@ -120,9 +126,12 @@ export interface FoundFile {
    * gets another name.
    */
   readonly results: readonly string[];
-  /** Those results are of another file that had this name, so what the job replaces is kept as a backup. */
+  /** `results` were made from another file that had this name, so whatever the job replaces is kept as a backup. */
   readonly needsBackup?: boolean;
-  /** Those of `results` that get a backup in any case: the segments that such a file has left. Since 0.13.0. */
+  /**
+   * The entries of `results` that get a backup even without `needsBackup`. They are segments that were made from
+   * another file with this name. Since 0.13.0.
+   */
   readonly inherited?: readonly string[] | undefined;
   /** The watch's output folder; absolute. The job never creates it, and fails as `output_folder` while it is missing. */
   readonly outFolder?: string | undefined;
@@ -151,7 +160,8 @@ const JOB_ID = /^[0-9a-f]{32}$/;
 /** Writes an order before its job is enqueued. @throws the error of the file system */
 export function writeLocalOrder(stateDir: string, jobId: string, order: LocalRunOrder): void {
   const folder = openOrders(stateDir);
-  // Only the submitter of a new job has renewed the orders of those that still wait.
+  // Remove old orders only for a newly submitted job, because only its submitter has first renewed the orders of the
+  // unfinished jobs.
   if (order.step === undefined && order.clears === undefined && isOrderSweepDue(stateDir)) removeOldOrders(folder);
   // Replace an existing order, because two watches of one folder order the same job.
   writeWhole(join(folder, `${jobId}.json`), JSON.stringify(order));
@@ -196,7 +206,7 @@ function ageMs(path: string, now: number = Date.now()): number {
 }
 
 function removeOldOrders(folder: string): void {
-  // The clock writes its file once an hour, which also dates the sweep.
+  // `RetentionClock` rewrites the file `SWEPT` once an hour, which also records the time of this sweep.
   const now = new RetentionClock(join(folder, SWEPT)).now();
   for (const name of readdirSync(folder))
     if (name !== SWEPT && ageMs(join(folder, name), now) > KEPT_MS)

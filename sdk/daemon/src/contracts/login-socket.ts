@@ -1,9 +1,9 @@
 import { basename, dirname, join } from 'node:path';
 
 /**
- * Defines how a broker learns the default socket. That socket is in `XDG_RUNTIME_DIR`, which the last logout removes,
- * so `up` gives its broker a persistent socket, and names the default one in this variable. See
- * docs/adr/0028-a-lasting-socket.md.
+ * The environment variable in which `up` tells its broker the path of the default socket. That socket is in
+ * `XDG_RUNTIME_DIR`, which the user's last logout removes, so the broker's main socket is a persistent one elsewhere.
+ * See docs/adr/0028-a-lasting-socket.md.
  */
 export const LOGIN_SOCKET_VARIABLE = 'REELHOST_LOGIN_SOCKET';
 

@@ -44,7 +44,10 @@ export interface Offer extends OfferedArgs {
   readonly task: string;
   /** The broker's names of the processes that the owner has configured for this task. */
   readonly executors: readonly string[];
-  /** Set if the task is a `[[task]]`, whose result reelhost makes. */
+  /**
+   * Set if the task is a `[[task]]`. Its result then comes from reelhost's command executor, not from a user's
+   * executor.
+   */
   readonly isCommand?: true | undefined;
   /** Set if the task's command has `{file}`, which the owner's `defaults` must not fill for a sender. */
   readonly needsFile?: true | undefined;
@@ -93,7 +96,10 @@ export function describeRange({ min, max, isWhole }: OfferedRange): string {
   return `${isWhole ? 'whole ' : ''}numbers from ${min} to ${max}`;
 }
 
-/** The first argument of `reelhost executor command` for the processes behind `offer` and `gateway`. */
+/**
+ * The first argument of `reelhost executor command` that selects a role on a fleet: serving offered tasks, transferring
+ * their files, or sending jobs to a gateway.
+ */
 export const FLEET_FLAGS = { offers: '--serve-offers', transfers: '--serve-transfers', send: '--send' } as const;
 
 /**

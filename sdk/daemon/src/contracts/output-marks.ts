@@ -1,4 +1,7 @@
-/** Records for a watch how the ffmpeg executor left a job's outputs. The note expires with the old orders. */
+/**
+ * Stores the fingerprints of the outputs that the ffmpeg executor has delivered, for a watch to read. The stored file
+ * is removed together with the old orders.
+ */
 import { readOwnedFile } from '../fs/owned-file.js';
 import { writeWhole } from '../fs/whole-file.js';
 import { fileMark, jobFile } from './local-run.js';
@@ -12,7 +15,8 @@ export function noteOutputMarks(stateDir: string, jobId: string, outputs: readon
     const marks = outputs.flatMap(({ path }) => fileMark(path) ?? []);
     writeWhole(jobFile(stateDir, jobId, 'marks'), JSON.stringify(marks));
   } catch {
-    // The outputs are delivered, so the job has succeeded. The watch then compares their sizes.
+    // Ignore the failure, because the outputs are already delivered. Without fingerprints, the watch compares the
+    // outputs' sizes.
   }
 }
 

@@ -7,7 +7,10 @@ import { createHash, type X509Certificate } from 'node:crypto';
 
 /** 32 letters and digits without look-alikes: no 0 and O, no 1 and I. */
 export const CODE_LETTERS = '23456789ABCDEFGHJKLMNPQRSTUVWXYZ';
-/** Letters of an invitation. A gateway with a private authority adds {@link authorityFingerprint}. */
+/**
+ * The number of characters in an invitation's code. A gateway with a private certificate authority appends
+ * {@link authorityFingerprint} to the code.
+ */
 export const CODE_LENGTH = 8;
 const FINGERPRINT_LENGTH = 16;
 
@@ -49,13 +52,14 @@ export interface PairRequest {
 export interface PairAnswer {
   readonly deviceId: string;
   readonly orgId: string;
-  /** Where the URLs of files lead. Null if the gateway has none. */
+  /** The origin of the URLs in the gateway's file store. Null if the gateway has no store. */
   readonly filesAt: string | null;
 }
 
 /**
- * What the key signs. `gatewayHost` is the dialled hostname, so a lying gateway cannot use the request at another one.
- * The prefix keeps the signature from being valid for a hello.
+ * Returns the text that the device's key signs. It includes the hostname that the device dialled, so a malicious
+ * gateway cannot replay the request at another gateway. The prefix `reelhost-pair-v1` keeps the signature from being
+ * valid for a `hello` message.
  */
 export function pairingText(code: string, ts: string, gatewayHost: string): string {
   return `reelhost-pair-v1|${code}|${ts}|${gatewayHost}`;

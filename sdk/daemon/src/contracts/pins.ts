@@ -32,8 +32,9 @@ export function pinLinkText(root: string, name: string, pinPath: string): string
 }
 
 /**
- * The pin behind the normalised session path `name`, whose folders the caller has checked. A program can make links
- * too, so only the exact link to a pin of this session counts.
+ * Returns the pin to which the session path `name` links, or undefined. The caller must have normalised `name` and
+ * checked its parent folders. A job's program can make links too, so only the exact link to a pin of this session
+ * counts.
  */
 export function pinAt(root: string, name: string, at: string | Buffer = join(root, name)): Pin | undefined {
   try {
@@ -47,7 +48,10 @@ export function pinAt(root: string, name: string, at: string | Buffer = join(roo
   }
 }
 
-/** Like `walkTree`, from the session path `below`. But a pinned source has the `stats` of its content. */
+/**
+ * Walks a session like `walkTree`, starting at the session path `below`. A link to a pin is reported with the `stats`
+ * of the pinned file.
+ */
 export function walkSession(
   root: string,
   bounds: TreeBounds,
@@ -72,7 +76,10 @@ export async function listPins(root: string, maxFiles: number): Promise<Map<stri
   return pins;
 }
 
-/** Removes the pins that no name leads to, and what a killed executor left among them. */
+/**
+ * Removes the pins to which no link in the session points, and any file that a killed executor left in the pins'
+ * folder.
+ */
 export async function releaseUnusedPins(root: string, maxFiles: number): Promise<void> {
   const bounds = { entries: maxFiles, depth: MAX_DEPTH };
   const folder = pinFolderOf(root);

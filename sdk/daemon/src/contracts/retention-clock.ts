@@ -12,7 +12,7 @@ export class RetentionClock {
   /** Two readings of the wall clock, at least {@link SETTLE_MS} apart. Only the earlier one is trusted. */
   #readings: readonly [earlier: number, later: number];
 
-  /** Without a readable file, nothing is old for an hour. */
+  /** If `file` is missing or unreadable, no data counts as old during the first hour. */
   constructor(private readonly file: string) {
     this.#readings = readingsIn(file);
   }

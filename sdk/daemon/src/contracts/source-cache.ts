@@ -40,9 +40,9 @@ const ABANDONED_MS = 10 * 60_000;
 const MAX_SMALL_ENTRIES = 1_000;
 const SMALL_BYTES = 1024 ** 2;
 /**
- * A large folder is listed again once it has grown by this share, so the cost of a new entry does not depend on the
- * folder's size. Each further executor that fills the cache at the same time can therefore exceed the limit by this
- * share.
+ * A large cache folder is listed again only after it has grown by this fraction, so that adding an entry does not get
+ * slower as the folder grows. Each additional executor that fills the cache at the same time can therefore exceed the
+ * cache's size limit by this fraction.
  */
 const GROWTH_PER_LISTING = 0.01;
 /**
@@ -64,11 +64,11 @@ interface Entry {
 /** Only `empty` throws. A folder that is missing or cannot be read counts as empty. */
 export class SourceCacheFolder {
   readonly path: string;
-  /** Pending from an eviction until the file system reports the freed space, which all processes then see. */
+  /** Set after an eviction. It resolves when the file system reports the freed space, which all processes then see. */
   #settling: Promise<void> | undefined;
   #laggingBytes = 0;
   #isExhausted = false;
-  /** What {@link admit} may still add under this limit without a listing. */
+  /** The entries and bytes that {@link admit} may still add under `limitBytes` before it must list the folder again. */
   #allowance = { limitBytes: 0, entries: 0, bytes: 0 };
 
   constructor(private readonly stateDir: string) {
@@ -137,8 +137,8 @@ export class SourceCacheFolder {
   }
 
   /**
-   * Like {@link trim}, for an unfinished entry that has just got the length `bytes`. It also frees space for the next
-   * entries.
+   * Evicts like {@link trim}, after an unfinished entry has been given its length `bytes`. It also frees space for the
+   * next entries.
    */
   admit(limitBytes: number, bytes: number): boolean {
     const left = this.#allowance;
@@ -220,7 +220,8 @@ export class SourceCacheFolder {
   empty(): { objects: number; bytes: number } {
     const entries = this.#entries();
     const freeBytes = this.#disk()?.freeBytes ?? 0;
-    // Unlike the listing, this reports a folder that the user may not change.
+    // Check the permission explicitly, because listing the entries does not report a folder that the user may not
+    // change.
     if (statSync(this.path, { throwIfNoEntry: false })?.isDirectory()) accessSync(this.path, constants.W_OK);
     for (const entry of entries) if (!evict(entry)) for (const path of entry.paths) rmSync(path, { force: true });
     // A download may have finished, and changed its name, since the listing.

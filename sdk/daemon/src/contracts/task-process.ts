@@ -8,7 +8,10 @@ export const SHARED_FLAG = '--shared';
 /** The values of a task's `stop_signal`. */
 export const TASK_STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;
 
-/** Starts a task, with the arguments, environment and folder that it would have as a process of its own. */
+/**
+ * The message with which `up` tells the shared process to start serving one `[[task]]`. It carries the arguments,
+ * environment and working directory that a separate process for that task would get.
+ */
 export interface TaskStart {
   readonly type: 'start';
   readonly part: string;
@@ -18,10 +21,16 @@ export interface TaskStart {
   readonly cwd: string | undefined;
 }
 
-/** `stop` acts as SIGTERM does: a second one ends the grace of running jobs. */
+/**
+ * A message from `up` to the shared process. `stop` acts on one task as SIGTERM would: a second `stop` ends the grace
+ * period of that task's running jobs.
+ */
 export type TaskOrder = TaskStart | { readonly type: 'stop'; readonly part: string };
 
-/** `closing`: the process has got a stop signal, and starts no more tasks. */
+/**
+ * A message from the shared process to `up`. `closing` means that the process has received a stop signal, and starts no
+ * more tasks.
+ */
 export type TaskNews =
   | { readonly type: 'ended'; readonly part: string; readonly exitCode: number }
   | { readonly type: 'closing' };

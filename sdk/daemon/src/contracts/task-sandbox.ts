@@ -4,8 +4,8 @@
  */
 
 /**
- * `up` passes `secrets` in this variable, as a JSON array. A `token_file` among them may be the token itself, pasted by
- * mistake, and other users can read a command line.
+ * The environment variable in which `up` passes {@link TaskSandbox.secrets}, as a JSON array. An argument would be
+ * unsafe: other users can read a command line, and a user may have pasted the token itself as a `token_file`.
  */
 export const SECRET_FILES_VARIABLE = 'REELHOST_UP_SECRET_FILES';
 

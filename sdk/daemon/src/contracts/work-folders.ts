@@ -48,7 +48,9 @@ export function noteWorkFolder(stateDir: string, jobId: string, folder: string):
   return () => (existsSync(dirname(folder)) ? dropNote(file, folder) : abandonWorkFolder(stateDir, jobId));
 }
 
-/** Leaves the job's folder to the sweep, although its executor lives on. */
+/**
+ * Marks the job's work folder as unused, so that {@link sweepWorkFolders} removes it although its executor still runs.
+ */
 export function abandonWorkFolder(stateDir: string, jobId: string): void {
   const note = join(stateDir, WORK, jobId);
   const work = readWorkFolder(note);
@@ -69,7 +71,7 @@ export async function sweepWorkFolders(stateDir: string): Promise<void> {
       continue;
     }
     if (!(await answersSoon(dirname(work.folder)))) continue;
-    // Its job may have started again meanwhile.
+    // Read the note again, because the folder's job may have restarted during the wait for the disk.
     if (mayBeInUse(readWorkFolder(note) ?? work)) continue;
     if (!existsSync(dirname(work.folder)) && ageMs(note) < ABSENT_DISK_MS) continue;
     // Ignore a failure, because the folder's disk may be read-only.

@@ -21,23 +21,25 @@ const BUSY_MS = 250;
 /** Timers stand still while the computer sleeps, so one long timer would end a pause too late. */
 const RECHECK_MS = 10_000;
 
-/** Whether the host may work. The fields besides `isOpen` matter only while the gate is closed. */
+/** Whether the host may work. The fields besides `isOpen` matter only while `isOpen` is false. */
 export interface WorkGate {
   readonly isOpen: boolean;
   /**
-   * What closes the gate. With `owner`, the owner has paused the host, and `note` and `until` describe that pause even
-   * if a rule applies too.
+   * Why the host may not work: `owner` for the owner's pause, or else the code of a `[guest]` rule. If both apply, the
+   * code is `owner`, and `note` and `until` describe the owner's pause.
    */
   readonly code: 'owner' | GuestCode | null;
-  /** The note of the owner, or the reason as a part of a sentence. */
+  /** The note of the owner's pause, or the reason of the `[guest]` rule, worded as a part of a sentence. */
   readonly note: string | null;
-  /** When the gate opens by itself, if that is known; RFC 3339. */
+  /** When the pause or the `[guest]` rule ends by itself, if that is known; RFC 3339. */
   readonly until: string | null;
   /** Running programs are suspended until the host may work again. Otherwise they finish. */
   readonly holdsRunning: boolean;
-  /** The rule that holds running work during a pause of the owner that would let it finish. Since 0.5.0. */
+  /**
+   * The `[guest]` rule that suspends running work, if the owner's pause alone would let that work finish. Since 0.5.0.
+   */
   readonly heldBy?: GuestCode;
-  /** Until then `reelhost leave` waits for the gateway's jobs, which are not suspended. Since 0.7.0. */
+  /** The time until which `reelhost leave` waits for the gateway's jobs. Those jobs are not suspended. Since 0.7.0. */
   readonly leavesBy?: string;
 }
 
@@ -69,7 +71,7 @@ export function readGuest(stateDir: string): GuestStatusFile | null {
   return isProcessAlive(value.pid) && !isEarlierBoot(value.boot) ? value : null;
 }
 
-/** The gate as it is now. An unreadable pause counts as none. */
+/** Reads whether the host may work now. An unreadable pause file counts as no pause. */
 export function readGate(stateDir: string, wallMs: number = Date.now()): WorkGate {
   const pause = currentPause(stateDir, textOf(stateDir, 'bridgeControl') ?? '', wallMs) ?? OPEN_GATE;
   return withOtherSources(stateDir, pause);
@@ -78,7 +80,7 @@ export function readGate(stateDir: string, wallMs: number = Date.now()): WorkGat
 function withOtherSources(stateDir: string, pause: WorkGate): WorkGate {
   const gate = withGuestRules(pause, readGuest(stateDir));
   if (!gate.holdsRunning || !isHostStopping(stateDir)) return gate;
-  // The stop would otherwise wait for a suspended job for ever.
+  // Suspend nothing while the host stops, because the stop would wait for a suspended job for ever.
   return { isOpen: false, code: gate.code, note: gate.note, until: gate.until, holdsRunning: false };
 }
 
@@ -113,7 +115,8 @@ export function recordPauseEnd(stateDir: string): void {
   try {
     if (timed !== null && remainingUntil(stateDir, timed, Date.now()) === null) recordEnd(stateDir, timed);
   } catch {
-    // The pause stays over as long as the host runs or the clock is right.
+    // Ignore the failure. Without the record, the pause can only come back after a reboot with a clock that is too
+    // early.
   }
 }
 

@@ -43,8 +43,8 @@ export function backupStem(name: string): string {
 
 /**
  * Makes a backup of each path. No byte is copied, so the caller must rename other files over the originals at once.
- * @param stems for each path, the start of its name that the user chose. The program has added the rest
- * @param hidesAll whether the caller knows that a pattern may meet the backups, whatever their names are
+ * @param stems for each path, the start of its name that the user chose. The job's program has added the rest
+ * @param hidesAll gives every backup a hidden name, because a user's glob pattern might otherwise match it
  * @returns the path of each backup @throws the error of the file system
  */
 export async function keepBackups(
@@ -58,7 +58,7 @@ export async function keepBackups(
     const [folder, name] = [dirname(path), basename(path)];
     const { names, highest } = folders.get(folder) ?? (await listingOf(folder));
     folders.set(folder, { names, highest });
-    // A script joins parts with `cat a.txt.part-*`, which must not take in their backups.
+    // Hide the backup of a numbered part, because a command such as `cat a.txt.part-*` would otherwise include it.
     const mustHide = hidesAll || isNumberedPart(name, stems[at] ?? name, names);
     const stem = backupStem(mustHide ? `.${name}` : name);
     let number = (highest.get(stem) ?? 0) + 1;
@@ -70,7 +70,7 @@ export async function keepBackups(
   return backups;
 }
 
-/** What a watch says of the backups of an encode or a task. */
+/** Returns the notice that tells a watch's user under which names the earlier results are kept. */
 export function keptResultsText(backups: readonly string[]): string {
   const more = backups.length > MAX_NAMES_SHOWN ? ` and ${backups.length - MAX_NAMES_SHOWN} more` : '';
   const names = backups.slice(0, MAX_NAMES_SHOWN).join(', ');
@@ -107,7 +107,7 @@ export async function tryBackupName(from: string, to: string): Promise<boolean> 
 async function moveIfFree(from: string, to: string): Promise<boolean> {
   const isFolder = (await fs.lstat(from)).isDirectory();
   try {
-    // The name is reserved first, because a rename would replace whatever has it.
+    // Reserve the backup's name with an empty entry first, because a rename would replace an existing one.
     await (isFolder ? fs.mkdir(to) : fs.writeFile(to, '', { flag: 'wx' }));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false;

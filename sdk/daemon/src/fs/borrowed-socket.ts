@@ -1,7 +1,7 @@
 /**
- * Marks a socket as borrowed. After a logout, a host also listens at the path to which discovery then leads. It only
- * borrows that path, and a broker that has no other path takes it over. A marker file beside the socket distinguishes
- * it from a Tay server's socket. See docs/adr/0028-a-lasting-socket.md.
+ * Marks a socket path as borrowed. After a logout, a host also listens at the fallback path where clients then look for
+ * a broker. A broker that has no other path may take that path over. A marker file beside the socket distinguishes a
+ * borrowed socket from a Tay server's. See docs/adr/0028-a-lasting-socket.md.
  */
 import { lstatSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { OWNER_SOCKET_SUFFIX } from '@reelhost/protocol/internal';
@@ -19,12 +19,12 @@ export function isSocketBorrowed(socket: string): boolean {
   }
 }
 
-/** Frees the path if it is borrowed. The other host keeps its open connections. */
+/** Removes the socket at this path if a host has only borrowed it. That host keeps its open connections. */
 export function reclaimSocket(socket: string): void {
   if (!isSocketBorrowed(socket)) return;
   // Create the lock file first, because a host borrows no path that has one.
   writeFileSync(`${socket}.lock`, '', { flag: 'a', mode: 0o600 });
-  // Remove the marker last, so that a command which waits for the new host never connects to the other one.
+  // Remove the marker last, so that a command which waits for the new host never connects to the borrowing host.
   for (const suffix of [OWNER_SOCKET_SUFFIX, '', '.borrowed']) rmSync(socket + suffix, { force: true });
 }
 

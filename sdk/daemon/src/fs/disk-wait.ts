@@ -57,7 +57,7 @@ export function answersSoon(folder: string): Promise<boolean> {
   });
   child.unref();
   const answer = new Promise<boolean>((settle) => {
-    // After a stall, timers fire before the exit of a child is noticed.
+    // `setImmediate` lets the child's exit be handled first, because after a blocked event loop timers fire before it.
     const timer = setTimeout(() => setImmediate(settle, false), SILENT_DISK_MS);
     const onEnd = (): void => {
       clearTimeout(timer);

@@ -39,11 +39,11 @@ async function replaceOnSmb(from: string, to: string): Promise<void> {
   if (old?.isFile() !== true) return fs.rename(from, to);
   const aside = `${dirname(to)}/.reelhost-${randomBytes(6).toString('hex')}.old`;
   try {
-    // A server that refuses this may still allow the plain rename.
+    // A server that refuses to rename the old file aside may still allow a rename over it.
     await fs.rename(to, aside).catch(throwIfDiskError);
     await fs.rename(from, to);
   } catch (error) {
-    // The server may also have made the first rename and lost only its reply.
+    // Try to restore the old file in any case, because the server may have renamed it aside and lost only its reply.
     await fs.rename(aside, to).catch(({ code }: NodeJS.ErrnoException) => {
       if (code !== 'ENOENT')
         (error as Error).message += `; if ${basename(to)} is missing, restore it from ${basename(aside)} in its folder`;

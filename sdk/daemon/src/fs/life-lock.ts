@@ -17,7 +17,7 @@ export type OpenLockDatabase = (path: string) => { exec(sql: string): unknown; c
 
 export class LockedError extends Error {
   override readonly name = 'LockedError';
-  /** The holder, where its note can be read. */
+  /** The pid of the lock's holder, or null if the file that names the holder cannot be read. */
   readonly pid: number | null;
   constructor(path: string) {
     const { pid, since } = holderOf(path);
@@ -97,7 +97,10 @@ function lockFile(path: string): number {
   }
 }
 
-/** Checks the owner of the journal, which SQLite reads and writes beside the lock. @throws Refusal if it is not ours */
+/**
+ * Checks the owner of the `-journal` file that SQLite reads and writes beside the lock.
+ * @throws Refusal unless it is a regular file of this user or root
+ */
 function checkJournal(path: string): void {
   try {
     closeSync(openOurs(`${path}-journal`, O_RDONLY));
@@ -136,7 +139,7 @@ function noteHolder(path: string): void {
       closeSync(file);
     }
   } catch {
-    // The message of a second start has no process id then.
+    // The lock still holds. A second process just cannot name the holder's pid in its error message.
   }
 }
 

@@ -1,7 +1,7 @@
 /**
- * Flushes a program's files where no file system can be flushed as a whole: the `sync` of macOS does not wait. Only
- * what has changed is flushed or entered: a flush there also empties the drive's cache, and a command's argument may
- * name a whole disk.
+ * Flushes a program's files one by one, for systems that cannot flush a whole file system: the `sync` of macOS does not
+ * wait. Unchanged files are skipped, because a flush on macOS also empties the drive's cache. Unchanged subfolders are
+ * not entered, because a command's argument may name a whole disk.
  */
 import { constants, type Stats } from 'node:fs';
 import { lstat, open, readdir, realpath } from 'node:fs/promises';
@@ -24,7 +24,7 @@ export async function flushNamedFiles(
 ): Promise<void> {
   const named = await realPaths(paths.filter((path) => !DEVICES.test(path)));
   const starts = new Set([...named, ...(await realPaths([folder, ...paths.map(dirname), ...named.map(dirname)]))]);
-  // A set also visits what is added while it is walked.
+  // The loop also visits the paths that it adds to `pending`.
   const pending = new Set(starts);
   for (const path of pending) {
     signal?.throwIfAborted();

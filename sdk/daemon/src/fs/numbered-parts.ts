@@ -1,8 +1,11 @@
 /** Recognises the parts that `split`, archivers and page renderers make. It is pure. */
 
-/** A number that stands alone, as in `-7.png`, or the counter of a first part, which may be the only one. */
+/**
+ * Matches a counter that marks a numbered part even if no other part exists: a number that stands alone, as in
+ * `-7.png`, or the counter of a first part, such as `aa`.
+ */
 const EVIDENT_COUNTER = /(?:(?<![a-z\d])\d+|aa|00|01)(?![a-z\d~])/i;
-/** Where a counter may stand, and how it reads in the first two parts. */
+/** Each entry has a pattern for a counter's position in a name, and the counter's text in the first and second part. */
 const COUNTERS: readonly (readonly [place: RegExp, first: string, second: string])[] = [
   [/(?=(\w))/g, 'a', 'b'],
   [/(?=(\w\w))/g, 'aa', 'ab'],

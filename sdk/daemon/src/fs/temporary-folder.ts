@@ -7,12 +7,15 @@ import { ownUser } from '@reelhost/protocol';
 /** The free space that the locks of sockets and the scratch files of executors need. */
 const NEEDED_BYTES = 1024 * 1024;
 
-/** The usual folder of the persistent sockets, which outlast a login. It is the last path of Tay's discovery. */
+/**
+ * The usual folder of the persistent sockets, which outlast a login. It is the last place where Tay's clients look for
+ * a socket.
+ */
 export function lastingSocketFolder(): string {
   return `/tmp/tay-${ownUser()}`;
 }
 
-/** Whether this user can put small files there. */
+/** Whether this user may write to `folder`, and its disk has space for a few small files. */
 export function hasSpace(folder: string): boolean {
   try {
     accessSync(folder, constants.W_OK | constants.X_OK);

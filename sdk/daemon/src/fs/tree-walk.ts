@@ -19,7 +19,7 @@ const AT_ONCE = 32;
 const SLICE_MS = 5;
 
 export interface Folder {
-  /** A path to one of its entries, valid while the folder is open. */
+  /** Returns a path to the folder's entry `name`. The path is valid while the folder is open. */
   entry(name: Buffer): Buffer;
   readonly path: Buffer;
   close(): Promise<void>;

@@ -38,7 +38,8 @@ function renameIfFree(from: string, to: string): void {
     linkSync(from, to);
     rmSync(from);
   } catch {
-    // The name is taken, or this file system has no hard links.
+    // The link failed because `to` exists, or because this file system has no hard links. Creating `to` exclusively
+    // throws in the first case, and reserves the name in the second.
     writeFileSync(to, '', { mode: 0o600, flag: 'wx' });
     renameSync(from, to);
   }

@@ -18,8 +18,8 @@ export const LOG_LIMITS = {
   /** POSIX PIPE_BUF: a pipe takes this much whole, or nothing of it. */
   writeBytes: 4096,
   /**
-   * The first line after such a pause is written at once. Later lines are written together after this time, or with an
-   * urgent one.
+   * How long lines are collected before they are written together. An urgent line is written at once, and so is a line
+   * that comes at least this long after the last write.
    */
   gatherMs: 100,
   /** Time until the next try when the pipe was full. */
@@ -54,12 +54,12 @@ export class LogOutput {
   #timer: NodeJS.Timeout | null = null;
   #isStuck = false;
   #flushedAt = Number.NEGATIVE_INFINITY;
-  /** The process ends, so timers do not fire. Lines are written at once or not at all. */
+  /** Whether the process is exiting. Timers then no longer fire, so lines are written at once or not at all. */
   #isEnding = false;
 
   /**
-   * `beforeWriting` makes sure that the descriptor does not block. Lines still here when the process ends are written
-   * then.
+   * `beforeWriting` makes sure that the descriptor does not block. Lines that are still buffered are written when the
+   * process exits.
    */
   constructor(
     private readonly fd: number,

@@ -16,7 +16,8 @@ import { ProxyRoutes } from './proxy-routes.js';
 
 export interface RoutedInit extends RequestInit {
   /**
-   * A timeout that replaces `signal`. It starts once the route is chosen, so that a silent proxy does not use it up.
+   * A timeout that replaces `signal`. It starts only after the choice between the proxy and a direct connection, so
+   * that an unresponsive proxy does not use it up.
    */
   readonly timeoutMs?: number;
 }
@@ -37,8 +38,8 @@ const slowOrigins = new Set<string>();
 subscribe('undici:client:connected', repeatMissedClose);
 
 /**
- * The `fetch` of Node 20 never settles if its first connection closes while the HTTP parser still loads: nobody
- * listens for `close` yet. So the event is sent again.
+ * Emits `close` again for a socket that has closed too early. The `fetch` of Node 20 never settles if its first
+ * connection closes while the HTTP parser still loads, because nothing listens for `close` yet.
  */
 function repeatMissedClose(message: unknown): void {
   const { socket } = message as { readonly socket: Socket };
@@ -76,7 +77,10 @@ function agentsFor(ca: string): Agents {
   return { direct: new Agent({ keepAlive: true, secureContext }), proxies: new ProxyRoutes(secureContext) };
 }
 
-/** `fetch`, for a body that is text or a stream. Where it uses a connection of our own, it follows no redirect. */
+/**
+ * Like `fetch`, for a body that is text or a stream. It follows no redirect when it bypasses Node's `fetch`, as it does
+ * for a proxy or a private CA.
+ */
 export function send(url: string, { timeoutMs, ...init }: RoutedInit, userAgent: string): Promise<Response> {
   const sendThrough = (agent: Agent | undefined): Promise<Response> =>
     sendBy(agent, url, timeoutMs === undefined ? init : { ...init, signal: AbortSignal.timeout(timeoutMs) }, userAgent);
@@ -102,8 +106,8 @@ function sendBy(agent: Agent | undefined, url: string, init: RequestInit, userAg
 }
 
 /**
- * Tries `fetch` first, because a program may have configured it. But `fetch` takes no {@link DIAL_OPTIONS}, so an
- * origin whose handshake it has abandoned gets our own connections for as long as those work.
+ * Tries `fetch` first, because a program may have configured it. But `fetch` takes no {@link DIAL_OPTIONS}, and may
+ * give up on a slow connection too early. After such a timeout, requests to that origin use `dial` until one fails.
  */
 async function fetchOrDial(url: string, init: PlainInit): Promise<Response> {
   const { origin } = new URL(url);
@@ -113,7 +117,7 @@ async function fetchOrDial(url: string, init: PlainInit): Promise<Response> {
     } catch (error) {
       if (!failedAddressesOf(error)?.errors.some(({ code }) => code === 'ETIMEDOUT')) throw error;
       slowOrigins.add(origin);
-      // Nothing was sent, but only the caller can start a stream again.
+      // Nothing was sent, but a stream cannot be read again here, so the caller must retry.
       if (init.body instanceof ReadableStream) throw error;
     }
   }

@@ -1,19 +1,19 @@
 /**
- * Defines how long connections and transfers wait on a bad line. The bridge, the executors, the engine client and the
- * CLI all take these limits from here. They apply to each connection, because a library must not change its process's
- * defaults.
+ * Defines how long connections and transfers wait on a bad network. The bridge, the executors, the engine client and
+ * the CLI all take these limits from here. The limits are set on each connection, because a library must not change its
+ * process's defaults.
  */
 
 /**
- * Options of every outgoing connection. Node abandons each address of a name but the last after this time, and its own
- * default is shorter than a busy line's round trip. A dead route must still leave the bridge's redial of 5 s its time.
- * So a dead IPv6 route delays each new connection by this time, and a host without IPv6 needs a shorter round trip to
- * reach a name that has both kinds of address.
+ * Options of every outgoing connection: how long Node tries one address of a host name before it moves to the next.
+ * Node's default is shorter than a round trip on a congested network. The value must also leave time for the next
+ * address within the 5 s of the bridge's reconnect. As a result, a dead IPv6 route delays each new connection by this
+ * time. A host without IPv6 reaches a name with both kinds of address only if its round trip is shorter than this.
  */
 export const DIAL_OPTIONS = { autoSelectFamilyAttemptTimeout: 2_000 } as const;
 /**
- * How long a transfer retries connection errors at a store that has answered before. Responses that say that the store
- * is unavailable get the same time again. It is longer than a lease.
+ * How long a transfer retries connection errors at a store that has answered before. Responses that report the store as
+ * unavailable are retried for a separate period of the same length. The value is longer than a lease.
  */
 export const OUTAGE_MS = 60_000;
 /** An upload whose socket takes nothing for this long starts again. */
@@ -25,8 +25,8 @@ const MAX_PAUSE_MS = 4_000;
 const MAX_COUNTED_TRY_MS = 10_000;
 const MAX_KNOWN_STORES = 256;
 /**
- * Uploads are written in pieces of this size. A socket reports only whole writes, so the size sets the slowest line
- * that does not look dead.
+ * Uploads are written in pieces of this size. A socket reports only completed writes, so a connection that cannot send
+ * one piece within {@link STALL_MS} counts as stalled.
  */
 const PIECE_BYTES = 256 * 1024;
 const STALL_CHECK_MS = 5_000;
@@ -57,7 +57,7 @@ function isConnectionError(error: unknown): boolean {
   return CONNECTION_CODES.test(code) || status >= 500 || isConnectionError(error.cause);
 }
 
-/** Spends {@link OUTAGE_MS} on the tries of one transfer. */
+/** Limits the failed tries of one transfer, and the pauses between them, to {@link OUTAGE_MS} in total. */
 export class OutageBudget {
   #spentMs = 0;
   #failures = 0;

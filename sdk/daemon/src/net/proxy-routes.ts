@@ -49,7 +49,7 @@ class TunnelAgent extends Agent {
     private readonly secureContext: SecureContext | undefined,
     private readonly userAgent: string,
   ) {
-    // The timeout closes idle tunnels. A running request has its own.
+    // This timeout closes idle tunnels. A running request has a timeout of its own.
     super({ keepAlive: true, timeout: CONNECT_WITHIN_MS });
   }
 

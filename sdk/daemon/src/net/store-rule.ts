@@ -59,8 +59,8 @@ export interface Destination {
 }
 
 /**
- * The inputs of the rule: the operator's entries, and this computer's own networks, which count as private even if
- * their addresses are public.
+ * What decides whether a transfer may connect to an address: the operator's `--allow-store` entries, and this
+ * computer's own networks, which count as private even if their addresses are public.
  */
 export interface StoreRule {
   readonly allowed: readonly StoreEntry[];

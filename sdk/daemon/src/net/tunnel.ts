@@ -1,4 +1,7 @@
-/** Connects through an HTTP proxy. The operator chose the proxy, so the network rule does not apply to its address. */
+/**
+ * Connects through an HTTP proxy. The operator chose the proxy, so its address need not be public, unlike that of a
+ * store (store-rule.ts).
+ */
 import http from 'node:http';
 import https from 'node:https';
 import { isIP } from 'node:net';

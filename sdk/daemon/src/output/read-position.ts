@@ -1,6 +1,7 @@
 /**
- * Records in the job's folder how much of a step's output its command has passed on. On a full disk the writer then
- * removes only what was delivered, and otherwise lets the program wait, as a pipe would.
+ * Records in the job's folder how much of a step's output the submitting command has passed on. On a full disk,
+ * `OutputWriter` then removes only output that was passed on, and otherwise makes the step's program wait, as a pipe
+ * would.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,7 +21,7 @@ export function writeReadPosition(outputDir: string, jobId: string, run: number,
   try {
     writeFileSync(join(jobFolder(outputDir, jobId), FILE), `${process.pid} ${run} ${offset}\n`, { mode: 0o600 });
   } catch {
-    // The writer then does not wait for this reader, which notices any gap.
+    // Ignore the failure. Without a position, `OutputWriter` may remove unread output, and the reader notices the gap.
   }
 }
 

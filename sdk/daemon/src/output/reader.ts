@@ -37,8 +37,8 @@ export class OutputReader {
   /** Whether this reader leaves out earlier runs. */
   readonly skipsRuns: boolean;
   /**
-   * The tags of the runs that are skipped or begun. Run numbers would not do, because they start over if the total
-   * limit removes the folder.
+   * The tags of the runs that this reader has skipped or begun. Run numbers cannot serve here, because they start over
+   * when the size limit for all jobs' output removes the job's folder.
    */
   readonly #passed: Set<string>;
   #piece: Piece | undefined;
@@ -46,7 +46,7 @@ export class OutputReader {
   /** The offset of the next byte in the run. */
   #offset = 0;
   #isInGap = false;
-  /** The piece to enter first, and the offset in its run before which bytes are left out. */
+  /** Where reading starts: the first piece, and the offset in its run of the first byte to return. */
   #start: { readonly piece: Piece; readonly offset: number } | undefined;
 
   /**
@@ -199,7 +199,8 @@ export class PieceFile {
             start = end;
           }
           if (stream === undefined) {
-            // A power cut can leave zeros.
+            // The record names no valid stream, for example because a power cut has left zeros. Skip the rest of the
+            // piece.
             this.#position = Number.POSITIVE_INFINITY;
             yield { kind: 'gap', reason: 'failed' };
             return;

@@ -1,7 +1,7 @@
 /**
- * Marks and frees a step's standard output that has a gap. Such output can never be replayed, so only the reader of its
- * first run can use it. The writer marks it with an empty file in the job's folder, and it is freed once that reader is
- * done.
+ * Marks and frees a step's standard output that has a gap. Such output can never be replayed, so only the command that
+ * reads the step's first run can use it. `OutputWriter` marks the output with an empty file in the job's folder, and
+ * the output is removed once that command is done with it.
  */
 import { closeSync, existsSync, openSync, readSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,7 +1,7 @@
 /**
- * Stores the warnings that anybody who waits for a job must see although the job is done. The executor leaves them in
- * the job's folder, because the result belongs to the task. Nothing here throws, because the job's log and output have
- * the same text.
+ * Stores a job's warnings, so that a command which waits for the job can print them even after a success. They are in a
+ * file in the job's output folder, because the task alone decides what the job's result contains. A failure to store or
+ * read the file is ignored, because the job's log and output have the same warnings.
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,8 +11,8 @@ import { jobFolder } from './pieces.js';
 const FILE = 'warnings';
 
 /**
- * How the warnings of each kind begin. The stored list holds only texts, because released commands print every entry.
- * So the writers and the reader that groups them share these words.
+ * The opening words of each kind of warning. The code that groups warnings recognises a kind by these words. The stored
+ * list has no field for the kind, because commands of earlier releases print every entry as text.
  */
 export const WARNING_OPENINGS = {
   changedInputs: 'changed after the job was submitted: ',

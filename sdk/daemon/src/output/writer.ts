@@ -1,14 +1,15 @@
 /**
- * Writes the output of one execution, within the limit of its job. Over the limit, earlier runs are removed first.
- * After that the first quarter stays, and the oldest piece after it is evicted for the newest.
+ * Writes the output of one execution, within its job's size limit. Over the limit, the output of earlier runs is
+ * removed first. After that the first quarter of the limit stays, and the oldest piece after it is evicted for the
+ * newest.
  *
- * A step's standard output is its value. The pieces that hold any of it have a limit of their own, and are never
- * evicted for those that hold only standard error. They are evicted at their own limit and at the host's reserve, and
- * the value then cannot be replayed. At the reserve its reader still gets all of it, if the caller honours
- * {@link OutputWriter.mustWait}.
+ * A step's standard output is called its value. The pieces that hold the value have a size limit of their own, and are
+ * never evicted for standard error. They are evicted when they reach that limit, or when the disk's free space falls to
+ * the host's reserve, and the value then cannot be replayed. In the second case the step's reader still gets the whole
+ * value, if the caller honours {@link OutputWriter.mustWait}.
  *
- * A write never throws, flushes, or keeps a file open. No file is touched before the first byte. The writer leaves the
- * host's reserve of free space alone, so output cannot starve the journal.
+ * A write never throws, flushes, or keeps a file open. No file is touched before the first byte. The writer does not
+ * use the host's reserve of free space, so that the journal can still be written.
  */
 import { closeSync, constants, mkdirSync, openSync, rmSync, statSync, writevSync } from 'node:fs';
 import { fullDiskCode } from '@reelhost/protocol/internal';
@@ -51,14 +52,17 @@ const HEAD_SHARE = 1 / 4;
 const MAX_RECORD_BYTES = 1_048_576;
 /** Free space is measured again after this many bytes. */
 const MEASURE_EVERY_BYTES = 1_048_576;
-/** The space left free in addition to the reserve, below which the host refuses new work. */
+/**
+ * The space that output leaves free in addition to the host's reserve, because the host refuses new work once it
+ * reaches the reserve.
+ */
 const MARGIN_BYTES = 8 * 1_048_576;
 
-/** How much of that margin may be used for what a program has written before it was made to wait. */
+/** How much of {@link MARGIN_BYTES} may be used for output that a program has written before it was made to wait. */
 const OVERDRAFT_BYTES = 3 * 1_048_576;
 /**
- * How long to wait for a reader's first position. A step's command notes one with its first output, but never with
- * `--json`.
+ * How long to wait for a step's reader to record its first read position. The command that submitted the step records
+ * one with its first output, but never if it runs with `--json`.
  */
 const READER_WITHIN_MS = 5_000;
 
@@ -83,7 +87,10 @@ export class OutputWriter {
   #unmeasured = Number.POSITIVE_INFINITY;
   /** Free bytes beyond the reserve and its margin, when they were last measured. */
   #spareBytes = 0;
-  /** Bytes that were removed at the reserve and are not used again yet. Some file systems show them as free only later. */
+  /**
+   * The bytes that were evicted on a nearly full disk, and not written again yet. They are counted here because some
+   * file systems report freed space late.
+   */
   #reusableBytes = 0;
   #isValueCut = false;
   #reader: ReadPosition | undefined;
@@ -133,7 +140,10 @@ export class OutputWriter {
     }
   }
 
-  /** After a restart of the broker, this continues the run that the execution has begun. */
+  /**
+   * Begins a run in the job's folder. If this execution has begun one before a restart of the broker, that run
+   * continues.
+   */
   #begin(): Omit<Piece, 'offset'> {
     const { jobId, executionId, attempt } = this.source;
     const folder = jobFolder(this.outputDir, jobId);
@@ -205,14 +215,17 @@ export class OutputWriter {
   }
 
   /**
-   * Whether a step may write into the margin. Another step may have filled the disk, and this one needs space for
-   * pieces that it can reuse.
+   * Whether this is a step that may write into {@link MARGIN_BYTES}. Another step may have filled the disk, and this
+   * step needs space for a few pieces that it can then evict and rewrite.
    */
   #mayUseMargin(): boolean {
     return this.limits.maxValueBytes !== undefined && this.#spareBytes + MARGIN_BYTES >= MEASURE_EVERY_BYTES;
   }
 
-  /** A piece of a step's earlier run, or else the oldest of its value, unless that is being written. */
+  /**
+   * Returns the piece that a step evicts next on a full disk: one of an earlier run, or else the oldest piece of its
+   * standard output that is no longer being written.
+   */
   #oldestValue(run: number): Kept | undefined {
     if (this.limits.maxValueBytes === undefined) return undefined;
     return this.#kept.find((kept) => kept.piece.run !== run || (kept.isValue === true && kept !== this.#kept.at(-1)));
@@ -256,8 +269,8 @@ export class OutputWriter {
   }
 
   /**
-   * Returns the size of a piece of the value. It is smaller on a small disk, so that the oldest piece can be evicted
-   * while a reader is at the newer ones.
+   * Returns the size of a piece of a step's standard output. It is smaller on a small disk, so that the oldest piece
+   * can be evicted while a reader is at the newer ones.
    */
   #valuePieceBytes(): number {
     const capacity = this.#kept.reduce((sum, { bytes }) => sum + bytes, this.#spareBytes);

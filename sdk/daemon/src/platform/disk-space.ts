@@ -135,7 +135,8 @@ function btrfsUnwrittenBytes(path: string): number {
     const counters = btrfsCounters.get(dev);
     if (counters === undefined) return 0;
     const read = (name: string): number => Number(readFileSync(`${counters}/${name}`, 'latin1'));
-    // Data moves from `may_use` to `reserved` to what statfs counts. Reading backwards counts nothing twice.
+    // Btrfs moves data from `bytes_may_use` to `bytes_reserved`, and then to what `statfs` counts. Reading the counters
+    // in the opposite order counts no data twice.
     return read('bytes_reserved') + read('bytes_may_use');
   } catch {
     // The device number may belong to another file system by now.

@@ -38,7 +38,10 @@ function environmentInProc(pid: number): string {
   }
 }
 
-/** `ps -E` appends the environment to the arguments. An argument may look like a variable, so they are cut off. */
+/**
+ * Searches the output of `ps -E`, which appends the environment to the arguments. The arguments are cut off first,
+ * because one may look like a variable.
+ */
 function foundByPs(name: string, prefix: string, among?: readonly number[]): ProcessVariable[] {
   const candidates = [...commandLines(among, ['-E'])].filter(([, line]) => line.includes(` ${name}=${prefix}`));
   const withoutEnvironment = commandLines(candidates.map(([pid]) => pid));

@@ -5,19 +5,19 @@
  */
 import { processMemoryBytes, proportionalMemory } from './memory.js';
 
-/** An exact figure is reused for this many times as long as it took, so that measuring stays a small part of the work. */
+/** An exact measurement is reused for this multiple of its own duration, so that measuring takes little CPU time. */
 const REUSE_FACTOR = 10;
 /**
- * The longest reuse of an exact figure, because writing to a page shared after a fork takes memory without changing the
- * cheap figure.
+ * The longest reuse of an exact measurement. The cheap upper bound cannot reveal all growth: writing to a page that is
+ * shared after a fork takes memory without changing that bound.
  */
 const MAX_REUSE_MS = 2_000;
 
 export class MemoryGauge {
-  /** The cheap figure of the last poll, in bytes. */
+  /** An upper bound for the tree's memory at the last poll, in bytes. */
   atMost = 0;
   #members: readonly number[] = [];
-  /** The members that the last poll has seen for the first time. */
+  /** The processes that were new in the tree at the last poll. */
   #newPids: ReadonlySet<number> = new Set();
   #exact: { readonly bytes: number; readonly atMost: number; readonly until: number } | undefined;
 
@@ -39,7 +39,7 @@ export class MemoryGauge {
       if (estimate <= limitBytes) return estimate;
     }
     const { privateBytes, sharedBytes } = proportionalMemory(this.#members, this.#newPids);
-    // Take the larger figure, because a mapped file of /dev/shm is in both.
+    // Take the larger of the two instead of their sum, because a mapped file of /dev/shm is counted in both.
     const bytes = privateBytes + Math.max(sharedBytes, this.fileBytes());
     const now = performance.now();
     this.#exact = { bytes, atMost: this.atMost, until: now + Math.min(MAX_REUSE_MS, (now - startedAt) * REUSE_FACTOR) };

@@ -31,13 +31,14 @@ export function processMemoryBytes(pids: readonly number[]): number {
 }
 
 /**
- * Counts each page once, by sharing it out among its processes. The kernel visits every page for that, so it is slow. A
- * child of vfork counts only for what it has beyond its parent, if that is among `pids`. So does each of the `newPids`,
- * because most such children come and go too fast to be recognised.
+ * Measures the memory of these processes, and divides each shared page among the processes that have it. This is slow,
+ * because the kernel visits every page. A child of vfork shows its parent's memory as its own, so if the parent is
+ * among `pids`, only the child's excess counts. All `newPids` are treated as such children, because most children of
+ * vfork are too short-lived to be recognised.
  */
 export function proportionalMemory(pids: readonly number[], newPids: ReadonlySet<number>): MemoryUse {
   if (process.platform !== 'linux') return { privateBytes: processMemoryBytes(pids), sharedBytes: 0 };
-  // Read first, because a child may be gone right after it was measured.
+  // Find the parents before measuring, because a child may be gone right after it was measured.
   const lenders = new Map(pids.map((pid) => [pid, lenderOf(pid, newPids)]));
   const shown = new Map(pids.map((pid) => [pid, proportionalUse(pid)]));
   const uses = [...shown].map(([pid, use]) => beyond(use, shown.get(lenders.get(pid) ?? 0)));
@@ -81,7 +82,7 @@ function statusOf(pid: number): ReturnType<typeof sizesIn> {
       if (bytesOf('VmRSS') !== undefined) return bytesOf;
     }
   } catch {
-    // It has ended.
+    // The process has ended.
   }
   return first;
 }
@@ -103,7 +104,7 @@ function sizesIn(file: string): (field: string) => number | undefined {
   try {
     text = readFileSync(file, 'latin1');
   } catch {
-    // Every field is then missing.
+    // An unreadable file counts as one without fields.
   }
   return (field) => {
     const label = `\n${field}:`;

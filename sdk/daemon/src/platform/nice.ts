@@ -17,7 +17,7 @@ export function niced(
 ): [file: string, args: readonly string[]] {
   const increment = NICENESS[priority] - getPriority();
   if (NICE === undefined || increment <= 0) return [file, args];
-  // BusyBox would take `--` for the program.
+  // Add `--` only where it is needed, because BusyBox's `nice` would take it for the program's name.
   const separator = file.startsWith('-') ? ['--'] : [];
   return [NICE, ['-n', String(increment), ...separator, file, ...args]];
 }

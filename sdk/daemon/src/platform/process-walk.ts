@@ -2,8 +2,9 @@
 import type { ProcessFacts } from './processes.js';
 
 /**
- * Returns the leader's group, the marked processes, those seen before, and all their descendants.
- * @param tree its `seen` has start times by pid, and is updated
+ * Returns the pids of a program's processes: the process group of `tree.leader`, those in `marked`, those in
+ * `tree.seen`, and all their descendants.
+ * @param tree its `seen` has the start times of the processes found earlier, by pid, and is updated
  * @param isApart returns true for a child that is not part of the tree
  */
 export function walkProcessTree(
@@ -21,7 +22,7 @@ export function walkProcessTree(
     if (siblings === undefined) children.set(parent, [pid]);
     else siblings.push(pid);
   }
-  // A set also visits what is added while it is walked.
+  // The loop also visits the children that it adds to `members`.
   for (const pid of members)
     for (const child of children.get(pid) ?? []) if (!members.has(child) && !isApart(child)) members.add(child);
   members.delete(process.pid);

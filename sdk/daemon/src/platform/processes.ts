@@ -11,9 +11,9 @@ import { ps } from './ps.js';
 export interface ProcessIdentity {
   readonly pid: number;
   readonly parent: number;
-  /** The beginning of its name. */
+  /** The process's name, which the system may have truncated. */
   readonly name: string;
-  /** When it started, in a form of this system. */
+  /** The process's fingerprint: its start time, in a format that depends on the operating system. */
   readonly mark: string;
 }
 
@@ -44,7 +44,7 @@ export function processMark(pid: number): string | null {
   return readProcess(pid)?.mark ?? null;
 }
 
-/** The file name of its program, which for a script is the interpreter. Null if it cannot be read. */
+/** The file name of a process's program, which for a script is the interpreter. Null if it cannot be read. */
 export function programName(pid: number): string | null {
   if (process.platform !== 'linux') return readProcess(pid)?.name ?? null;
   try {
@@ -131,7 +131,9 @@ function rowsOfPs(pids?: readonly number[]): Row[] {
   }));
 }
 
-/** A process may have replaced the path of its program by a title. */
+/**
+ * Strips the folder from an absolute path. Any other name stays whole, because it may be a title that the process set.
+ */
 function withoutFolder(name: string): string {
   return isAbsolute(name) ? basename(name) : name;
 }

@@ -2,7 +2,7 @@
 import { userInfo } from 'node:os';
 import { programProblem } from './programs.js';
 
-/** Read once, because the user database may be on the network. */
+/** The folders of the user's Nix profiles. They are cached, because the user database may be on the network. */
 let profiles: string[] | undefined;
 
 /** The folders in search order. NixOS has almost nothing in the first three; its programs are in profiles. */
@@ -39,7 +39,7 @@ function userProfiles(): string[] {
       `${homedir}/.local/state/nix/profile/bin`,
     ];
   } catch {
-    // A container's user may have no entry.
+    // A container's user may be missing from the user database.
     return [];
   }
 }

@@ -4,7 +4,10 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 
-/** Whether both show the same sizes to the page, while a thread of the parent is blocked as vfork blocks it. */
+/**
+ * Whether `child` still shares the memory of `parent`. That is assumed if both show exactly the same memory sizes, and
+ * a thread of the parent is in state D, as it is during vfork.
+ */
 export function isInVfork(child: number, parent: number): boolean {
   const read = (path: string): string => readFileSync(`/proc/${path}`, 'latin1');
   const isBlocked = (thread: string): boolean => {

@@ -24,7 +24,10 @@ export interface ClientCommand {
   readonly env: Readonly<Record<string, string>>;
 }
 
-/** Whose container it is. `id` must be the same in every attempt of a job, and in every start of an executor. */
+/**
+ * The job or executor to which a container belongs. `id` must be the same in every attempt of a job, and in every start
+ * of an executor.
+ */
 export interface ContainerOwner {
   readonly stateDir: string | undefined;
   readonly kind: 'job' | 'executor';
@@ -39,11 +42,14 @@ export interface ContainerRun extends ClientCommand {
 }
 
 export interface ContainerStopOptions {
-  /** Ends the wait after `handoverMs`. The stop goes on, also after this process has exited. */
+  /**
+   * When this signal aborts, `stopContainer` waits for at most `handoverMs` more. The container's stop goes on, even
+   * after this process has exited.
+   */
   readonly detach: AbortSignal;
   /** Default: 0. */
   readonly handoverMs?: number;
-  /** How long the client had run, if the host has just ended it. */
+  /** How long the `docker` or `podman` process had run, if the host has just ended it. */
   readonly clientMs?: number;
   /** Called once, if a container takes a while to stop. */
   readonly onWait: () => void;
@@ -55,9 +61,12 @@ const ENGINE_TIMEOUT_MS = 15_000;
 const FIRST_CHECK_MS = 500;
 const CHECK_INTERVAL_MS = 3_000;
 const POLL_MS = 100;
-/** A client that is ended within this time may have asked for a container that the engine does not list yet. */
+/**
+ * A `docker run` that is ended within this time may have requested a container that the container engine does not list
+ * yet.
+ */
 const STARTING_MS = 10_000;
-/** How long such a container may take to appear. */
+/** How long a requested container may take to appear in the container engine's list. */
 const CREATION_MS = 2_000;
 const NO_CONTAINER = 3;
 
@@ -65,16 +74,18 @@ const NO_CONTAINER = 3;
 // themselves, because Node would block on a hung mount, and because the job may have removed it.
 const LIST_SCRIPT = `cd "$1" 2>/dev/null || cd /; exec "$2" ps --all --filter "label=$3" --format '{{.State}}'`;
 // `--all` includes a container that is still starting, and one that Podman is stopping already.
-// The client has passed SIGTERM on, and a second one could cut a save short. SIGCONT only starts the `--stop-timeout`.
+// `docker run` has already passed SIGTERM to the container, and a second one could interrupt a program that is saving
+// its work. So this script stops with SIGCONT, which only starts the `--stop-timeout`.
 const CONT_SCRIPT = `cd "$1" || cd /
 ids=$("$2" ps --all --quiet --filter "label=$3") || exit 1
 [ -n "$ids" ] || exit ${NO_CONTAINER}
 limit=
 [ -z "$4" ] || case $("$2" container inspect --format '{{json .Config.StopTimeout}}' $ids) in null*) limit="-t $4" ;; esac
 "$2" stop --signal CONT $limit $ids`;
-// Podman has no `--signal`, and neither has Docker before version 23.
-// `--rm` never removes a container that has not started, so it would keep its `--name`. Its start time is in the year 1.
-// The script does not list the containers again, because by then it could find that of the next attempt.
+// The script falls back to a plain `stop`, because Podman has no `--signal`, and neither has Docker before version 23.
+// It also removes containers that never started, whose start time is in the year 1. `--rm` leaves those, and they would
+// block their `--name`.
+// It does not list the containers again, because by then it could find the container of the job's next attempt.
 const STOP_SCRIPT = `${CONT_SCRIPT} || "$2" stop $limit $ids; stopped=$?
 for id in $ids; do
   case $("$2" container inspect --format '{{.State.StartedAt}}' $id) in 0001-*) "$2" rm --volumes $id ;; esac
@@ -114,7 +125,9 @@ function hostIdentity(stateDir: string | undefined): unknown[] {
   });
 }
 
-/** Starts the `--stop-timeout` while the client still runs, if that is possible without a second SIGTERM. */
+/**
+ * Starts the container's `--stop-timeout` while `docker run` still runs, if that is possible without a second SIGTERM.
+ */
 export function startStopTimeout(run: ContainerRun): void {
   startDetached(CONT_SCRIPT, run)
     .on('error', () => undefined)
@@ -146,7 +159,7 @@ export async function stopContainer(run: ContainerRun, options: ContainerStopOpt
     return undefined;
   } catch (error) {
     if (detached.signal.aborted) return warningOf(run, 'a stop or restart does not wait for it');
-    // If the engine recovered later, the script would stop the container of the next attempt.
+    // Kill the script, because it would stop the next attempt's container if the container engine recovered later.
     killScript(script);
     return warningOf(run, (error as Error).message);
   } finally {
@@ -156,7 +169,7 @@ export async function stopContainer(run: ContainerRun, options: ContainerStopOpt
   }
 }
 
-/** @returns its exit code @throws if the engine stops answering first */
+/** Waits for the stop script. @returns its exit code @throws if the container engine stops answering first */
 async function awaitScript(
   script: ChildProcess,
   run: ContainerRun,
@@ -239,7 +252,7 @@ function killScript(script: ChildProcess | undefined): void {
   try {
     process.kill(-script.pid, 'SIGKILL');
   } catch {
-    // It has just exited.
+    // The script has just exited.
   }
 }
 

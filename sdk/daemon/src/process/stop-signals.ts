@@ -29,7 +29,7 @@ export function onStopSignal(stop: (signal: NodeJS.Signals) => void, isReload?: 
     if (signal === 'SIGHUP' && (!mayHangUp || isReload?.() === true)) return;
     if (signal === 'SIGTERM' && hasJustHungUp) return endPair();
     hasJustHungUp = signal === 'SIGHUP';
-    // After a stall, timers fire before the signals that wait.
+    // `setImmediate` lets a pending SIGTERM be handled first, because after a blocked event loop timers fire before it.
     if (hasJustHungUp) setTimeout(() => setImmediate(endPair), SAME_REQUEST_MS).unref();
     mayHangUp = false;
     stop(signal);
@@ -68,7 +68,7 @@ function closeLostTerminal(): void {
     try {
       if (!isatty(descriptor) && fstatSync(descriptor).isCharacterDevice()) closeSync(descriptor);
     } catch {
-      // It is closed already.
+      // The descriptor is closed already.
     }
   }
 }

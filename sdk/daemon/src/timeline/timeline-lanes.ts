@@ -28,7 +28,7 @@ export interface Span {
   readonly failed: boolean;
 }
 
-/** A moment. `loud` marks cross all lanes. */
+/** A marker for one moment on the timeline. A `loud` one is drawn across all lanes. */
 export interface Mark {
   readonly lane: string;
   readonly at: number;
@@ -58,7 +58,10 @@ export function lanesSvg(content: Lanes, stretch: Stretch, name: string, clock?:
   return `<div class="scroll">${draw(WIDE, content, stretch, name, clock)}</div>`;
 }
 
-/** Like {@link lanesSvg}, but it never scrolls: the page's style shows the drawing that fits. Names must be short. */
+/**
+ * Like {@link lanesSvg}, but draws the lanes in three widths, of which the page's style sheet shows the one that fits
+ * without scrolling. The lanes' names must be short.
+ */
 export function responsiveLanesSvg(...what: Parameters<typeof lanesSvg>): string {
   return Object.entries({ wide: WIDE, tablet: TABLET, phone: PHONE })
     .map(([size, layout]) => `<div class="fit ${size}">${draw(layout, ...what)}</div>`)

@@ -1,14 +1,15 @@
 /**
  * Tracks the calls with which a program may begin when it runs from its start. A restarted program that begins with any
- * other call is taken to continue its earlier run. The decision cannot wait for a later call, because the first call
- * must already get either a remembered result or one from the current files.
+ * other call is taken to continue its earlier run. The choice between repeating and continuing cannot wait for a later
+ * call, because the first call must already get either a remembered result or one from the current files.
  */
 const SENDS_A_FILE = new Set(['stage', 'writeFile']);
 
 export interface FirstCalls {
   readonly first: string;
   /**
-   * The calls that sent a file before some other op ran. Any of them may come first, because branches run concurrently.
+   * The calls that sent a file and were followed by another kind of op. A restarted program may begin with any of them,
+   * because its branches run concurrently.
    */
   readonly sent: readonly string[];
   /** The calls that sent a file which no later call has used. A program may continue by sending these files again. */

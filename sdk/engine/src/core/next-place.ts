@@ -14,7 +14,7 @@ export const MAX_AVOIDED = 32;
 /** How often one attempt may order a new job after each kind of failure. */
 export const MAX_FAILURES = {
   lost: 4,
-  /** Hand-backs and evictions say nothing about the work. Further ones count as lost runners. */
+  /** The limit is high, because hand-backs and evictions are no fault of the work. Further ones count as `lost`. */
   handedBack: 32,
   // The likelier it is that the input causes a fault, the fewer runners it is tried on.
   host: 32,
@@ -76,7 +76,7 @@ export type PlaceEvent =
   | { readonly type: 'taskFailed'; readonly exitCode: number }
   | ({ readonly type: 'opFailed' } & OpError);
 
-/** Where the work is, and which runners its order avoids. */
+/** The runner that has the work, and the runners that its gateway job avoids. */
 export interface Whereabouts {
   readonly runnerId: RunnerId;
   readonly avoided: readonly string[];
@@ -96,13 +96,19 @@ export interface Decision {
   readonly choices: readonly Choice[];
   /** What happens if no choice has a runner: the op is retried on its runner, nothing changes, or the work ends. */
   readonly otherwise: 'retry' | 'stay' | 'end';
-  /** The new record, if a choice is taken. A task's job also keeps it for its next attempt if this attempt ends. */
+  /**
+   * The work's failure record, updated for the event. It applies if a choice is taken. The job of an offered task also
+   * keeps it for its next attempt if this attempt ends.
+   */
   readonly record: PlaceRecord;
   /** Whether the work waits for recently disconnected runners before it ends. */
   readonly awaitsAbsent?: boolean;
-  /** The pause before a choice that needs nothing, and so may lead to the same runner. */
+  /** The pause before taking a choice whose `needs` is `nothing`, because that choice may lead to the same runner. */
   readonly delayMs?: number;
-  /** The next crash ends the job, so it must not share an executor with another job that has crashed as often. */
+  /**
+   * Whether the job must not share an executor with another job that has crashed as often, because one more crash ends
+   * it.
+   */
   readonly runsAlone?: boolean;
 }
 
@@ -160,7 +166,10 @@ function beginAttempt(earlier: PlaceRecord): Decision {
   return { record, choices: preferences(record, 'nothing'), otherwise: 'stay' };
 }
 
-/** Loosens a queued order. The list of avoided runners only shrinks, so one wait creates few orders. */
+/**
+ * Decides whether queued work should avoid fewer runners. The list of avoided runners only shrinks, so the job is
+ * ordered again only a few times during one wait.
+ */
 function whileQueued(record: PlaceRecord, unreachableMs: number, isWorking: boolean, at: Whereabouts): Decision {
   const stay = { record, otherwise: 'stay' } as const;
   if (unreachableMs > AVOIDED_MS) return { ...stay, choices: [{ avoid: [], needs: 'nothing' }] };
@@ -174,7 +183,8 @@ function whileQueued(record: PlaceRecord, unreachableMs: number, isWorking: bool
 
 function afterLoss(record: PlaceRecord, isBlameless: boolean, at: Whereabouts): Decision {
   const isExcused = isBlameless && countOf(record, 'handedBack') < MAX_FAILURES.handedBack;
-  // A runner that loses the same work twice may share its key with another host.
+  // Prefer another runner if this one has lost the work twice. Two hosts may be sharing its key, and disconnecting each
+  // other.
   const isAgain = !isExcused && at.runnerId !== undefined && runnersOf(record, ['lost']).includes(at.runnerId);
   const anywhere: Choice = { avoid: at.avoided, needs: 'nothing' };
   return decide(record, isExcused ? 'handedBack' : 'lost', at, () => [...(isAgain ? [elsewhere(at)] : []), anywhere]);
@@ -214,7 +224,10 @@ function afterFault(record: PlaceRecord, fault: Fault, isLast: boolean, at: Wher
   return { ...decision, awaitsAbsent: isLast && fault !== 'unsuited' };
 }
 
-/** The job returns to a runner where it has waited only if that runner reports that the task can start. */
+/**
+ * Lists the choices of a task that cannot start on its runner. The job returns to a runner where it has already waited
+ * only if that runner reports that the task can start.
+ */
 function whileBlocked(record: PlaceRecord, { runnerId }: Whereabouts): Choice[] {
   const bad = [...record.failedOn, ...runnersOf(record, [...RUN_FAILURES, ...BARRING])];
   return [
@@ -233,7 +246,7 @@ function preferences(record: PlaceRecord, last: Choice['needs'], passing: readon
   const preferred = [[...runnersOf(record, passing), ...failed], failed, failed.slice(-1)]
     .map((shunned) => latest([...shunned, ...barred]))
     .filter((avoid, at, all) => avoid.length > (all[at + 1] ?? barred).length);
-  // If a barred runner has received the job again, the last resort does not avoid that runner.
+  // If the latest failure was on a runner in `barred`, a last resort that needs `nothing` does not avoid that runner.
   const current = last === 'nothing' ? record.failures.at(-1)?.runnerId : undefined;
   return [
     ...preferred.map((avoid): Choice => ({ avoid, needs: 'working' })),
@@ -261,7 +274,7 @@ function runnersOf({ failures }: PlaceRecord, kinds: readonly Kind[]): string[] 
   return latest(failures.filter(({ kind }) => kinds.includes(kind)).map(({ runnerId }) => runnerId));
 }
 
-/** Keeps only the last occurrence of each runner, and at most as many runners as an order can avoid. */
+/** Keeps only the last occurrence of each runner, and at most the last {@link MAX_AVOIDED} runners. */
 function latest(ids: readonly RunnerId[]): string[] {
   const known = ids.filter((id) => id !== undefined);
   return known.filter((id, at) => known.lastIndexOf(id) === at).slice(-MAX_AVOIDED);

@@ -39,7 +39,10 @@ export interface JobLog extends Steps {
 /** What a run leaves to the next one. The fields are a stored format. */
 export interface RunLog extends JobLog {
   readonly request: string;
-  /** The first calls of the last run from the program's start, and of later runs that found nothing to continue. */
+  /**
+   * The calls with which the program is known to begin when it runs from its start. They come from the last such run,
+   * and from later runs that found nothing to continue.
+   */
   readonly firstCalls: readonly string[];
 }
 
@@ -58,21 +61,23 @@ export interface RestartState {
   /** The log that this run found. It comes from an interrupted run, because work that ends removes its log. */
   readonly earlier: RunLog | undefined;
   readonly calls: FirstCalls;
-  /** The earlier run's first calls, if this run has set out to continue it. */
+  /** The `firstCalls` of the earlier run's log, kept for the next log if this run continues the earlier one. */
   readonly keptCalls: readonly string[];
   /** The log of the current job. It is undefined until the run has a job that it may use. */
   readonly job: JobLog | undefined;
-  /** What the earlier run did in this job, and this run has not reached. */
+  /** The steps that the earlier run took in the current job, and that this run has not reached yet. */
   readonly ahead: Steps;
-  /** How many ops this run has had in this job, and the id of the last. */
+  /** The number of ops that this run has sent in the current job, and the id of the last op. */
   readonly position: { readonly count: number; readonly lastId: string };
-  /** The earlier job that answered the latest step, if the current one did not. */
+  /**
+   * The id of the earlier job whose logged outcome the latest step got. Undefined if the step went to the current job.
+   */
   readonly inheritedFrom: string | undefined;
-  /** The outcomes that the next job inherits. */
+  /** The outcomes of the finished steps, and their total size. They are copied into the log of the next job. */
   readonly finished: { readonly outcomes: readonly Outcome[]; readonly bytes: number };
   /** Whether this run has had a session. */
   readonly hasOpened: boolean;
-  /** Whether the gateway took the last lost job from this run, which was silent but alive. */
+  /** Whether the last job was lost because the gateway evicted it while this run was silent but alive. */
   readonly wasEvicted: boolean;
 }
 
@@ -84,7 +89,9 @@ export interface Restoration {
    * session.
    */
   readonly earlierFiles: 'inSession' | 'inJournal' | 'lost' | 'unwanted' | 'settled';
-  /** Whether the job replaces the session of an earlier run, or an evicted one, so that commands run again too. */
+  /**
+   * Whether the job replaces an earlier run's session or an evicted session. A workspace then repeats its commands too.
+   */
   readonly isRebuilt: boolean;
 }
 

@@ -25,7 +25,7 @@ import {
 
 export type RestartInput =
   | { readonly type: 'called'; readonly op: string; readonly name: string }
-  /** `earlier` is what the store holds. It counts only while the run is `undecided`. */
+  /** `earlier` is the earlier run's log from the store. It is used only in the mode `undecided`. */
   | {
       readonly type: 'jobOrdered';
       readonly jobId: string;
@@ -50,7 +50,7 @@ export type Answer =
 
 export interface LogWrite {
   readonly log: RunLog;
-  /** Only a new job begins a log. Otherwise a log that was given up stays absent. */
+  /** Whether this is a job's first write. Only that write may create a log, so a log that was removed stays absent. */
   readonly isNewJob: boolean;
   /** Whether the stored log may list ops of this session. If so, that log must be removed when this write fails. */
   readonly hasOps: boolean;
@@ -86,7 +86,7 @@ export function decide(state: RestartState, input: RestartInput): Decision {
       if (state.earlier !== undefined) return { state };
       return { state, warnings: freshStart(state, 'that run had another stepId, or left no log of its ops') };
     case 'sessionRestored': {
-      // A later run may continue in this session, but may not repeat the log of one that has continued.
+      // A later run may now continue in this session. If this run is itself continuing, its log must not be repeated.
       const restored = withJob(state, { isRestored: true });
       // A run that is still logging ops needs no write here, because its next op writes the log.
       return continues(state) || state.job?.isRepeatable === false ? stopLogging(restored) : { state: restored };
@@ -135,7 +135,7 @@ function newJob(before: RestartState, jobId: string): Decision {
   const isRebuilt = repeats(before) || before.wasEvicted;
   const state: RestartState = {
     ...before,
-    // Video work has nothing to continue with in a new session.
+    // Work without a journal, such as video work, cannot get its earlier files in a new session, so it starts afresh.
     mode: before.mode === 'continuing' && !before.work.hasJournal ? 'fresh' : before.mode,
     job: { jobId, isRebuilt, inherited: finished.outcomes, opIds: [], isRepeatable: true, isRestored: false },
     ahead: NO_STEPS,

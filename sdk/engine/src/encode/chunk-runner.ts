@@ -37,7 +37,9 @@ interface CutPart {
   readonly shiftSec: number;
 }
 
-/** More concurrent cuts would only delay the first parts, for which runners are waiting. */
+/**
+ * How many chunks are cut from the input at once. More would only delay the first ones, for which runners are waiting.
+ */
 const CUTS_AT_ONCE = 2;
 /**
  * The version assumed for a runner that this gateway replica does not list. Newer releases of ffmpeg accept the old
@@ -79,7 +81,7 @@ export class FleetChunkRunner implements PipelineRunner {
       });
       return { hosts: runners, freeSlots };
     } catch (error) {
-      // The jobs wait for the gateway. Meanwhile nothing suggests that a host has left.
+      // Report one busy host while the gateway is unavailable, because the outage does not mean that a host has left.
       if (error instanceof GatewayAway) return { hosts: 1, freeSlots: 0 };
       throw error;
     }
@@ -171,7 +173,8 @@ export class FleetChunkRunner implements PipelineRunner {
       output: `chunk.${plan.chunkExtension}`,
       partShiftSec: part.shiftSec,
     };
-    // A runner computes its percentage from the frame limit. One spare frame lets the verification detect a surplus.
+    // Set a frame limit, because a runner computes its progress from it. The limit is one frame too high, so that the
+    // verification can still detect a chunk with too many frames.
     const limit =
       plan.repeatsLastFrame && chunk === plan.chunks.at(-1) ? [] : ['-frames:v', String(frameCount(plan, chunk) + 1)];
     const argvFor = (version = OLDEST_FFMPEG): string[] =>

@@ -43,7 +43,7 @@ const FIRST_ANSWER_WITHIN_MS = 600_000;
 const MAX_TITLE_LENGTH = 200;
 const MAX_TRIES = 8;
 const MAX_KILLS = 3;
-/** SIGKILL and SIGTERM behind a sandbox, and ffmpeg's own answer to a signal. */
+/** The exit codes after a signal: SIGKILL and SIGTERM as a sandbox reports them, and ffmpeg's own code 255. */
 const SIGNALLED = [137, 143, 255];
 
 /**
@@ -90,7 +90,10 @@ export class JobGroup {
     this.#id = options.group ?? randomUUID();
   }
 
-  /** Reaches the gateway and clears leftovers, once. @throws GatewayAway, Refused */
+  /**
+   * Contacts the gateway, and clears what earlier calls with this group's id have left. It runs only once.
+   * @throws GatewayAway, Refused
+   */
   open(): Promise<void> {
     this.#opened ??= this.#open();
     return this.#opened;
@@ -156,8 +159,8 @@ export class JobGroup {
   }
 
   /**
-   * Lists the required names that no runner offers. Each name is routed alone, because the gateway reports them only in
-   * a text.
+   * Lists the required names, such as encoders, that no runner offers. It asks the gateway about each name separately,
+   * because the gateway lists unmet requirements only in a text for people.
    */
   async #missing(retryOptions: RetryOptions): Promise<{ list: string; name: string }[]> {
     const options = this.optionsFor({});
@@ -168,7 +171,7 @@ export class JobGroup {
     for (const [list, names] of Object.entries(options.requires ?? {}))
       for (const name of Array.isArray(names) ? names : [])
         if (await isUnmet({ [list]: [name] })) missing.push({ list, name });
-    // Route the full requirements last, because waits.ts explains a wait with the latest route.
+    // Ask about the full requirements last, because waits.ts explains a wait with the gateway's latest routing answer.
     await isUnmet(options.requires ?? {});
     return missing;
   }

@@ -42,7 +42,7 @@ export function localTools(options: { ffmpeg?: string; ffprobe?: string; cwd?: s
         stderrTail = (stderrTail + text).slice(-MAX_LOG_LENGTH);
       });
       child.on('close', (exitCode, killedBy) => {
-        // A killed program says nothing about the input, so it must not cause a fallback.
+        // Reject after a kill, so that the encode does not blame the input and fall back to encoding in one piece.
         if (exitCode === null || signal?.aborted)
           reject(signal?.reason ?? new Error(`${program} was ended by ${killedBy}`));
         else resolve({ exitCode, stderrTail });

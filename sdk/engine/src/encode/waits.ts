@@ -1,4 +1,4 @@
-/** Reports why an encode makes no progress. A queued job is no reason while another job of the encode runs. */
+/** Reports why an encode makes no progress. A queued job is not reported while another job of the encode runs. */
 import type { SessionEvent } from '../session/context.js';
 import type { Fleet } from './job-group.js';
 
@@ -10,14 +10,19 @@ export interface Wait {
 
 const POLL_EVERY_MS = 500;
 
-/** Runs `work` on an observed fleet, and reports each change of the reason. */
+/**
+ * Runs `work` with a wrapper of `fleet` that watches its jobs, and calls `onWaiting` when the reason to wait changes.
+ */
 export async function withWaits<T>(
   fleet: Fleet,
   onWaiting: (wait: Wait | undefined) => void,
   work: (fleet: Fleet) => Promise<T>,
 ): Promise<T> {
   const jobs = new Set<{ runs?: boolean; wait?: Wait | undefined }>();
-  /** The reason to wait according to the latest route. It is known before the first upload, which may take hours. */
+  /**
+   * The reason to wait according to the gateway's latest routing answer. It is known before the first upload, which may
+   * take hours.
+   */
   let unserved: Wait | undefined;
   let reported: string | undefined;
   const reason = (): Wait | undefined => {

@@ -107,7 +107,8 @@ export function progressOf(onProgress: EncodeOptions['onProgress']): (event: Ses
       if (percent !== undefined) {
         encoded = { ...encoded, share: percent / 100 };
         onProgress?.(encoded);
-        // A runner reads the length from ffmpeg's log, which `-v error` silences. It still knows the time written.
+        // Show the runner's text if it has no percentage. It reads the total duration from ffmpeg's log, which
+        // `-v error` silences, but still knows how much ffmpeg has written.
       } else if (detail) onProgress?.({ ...encoded, share: 0, detail });
     } else if (stage !== undefined && percent !== undefined) {
       showsTransfer = true;

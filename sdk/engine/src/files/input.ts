@@ -1,7 +1,7 @@
 /**
- * Uploads one input for runners to fetch. The gateway's store may refuse or evict the early copy, and the input is then
- * uploaded when a runner needs it. No work therefore occupies space in the store while it waits for more, so a batch of
- * any size completes.
+ * Uploads one input for runners to fetch. The input is uploaded ahead of time, but the gateway's store may refuse or
+ * evict that copy, and the input is then uploaded when a runner needs it. So work that waits for space in the store
+ * never blocks any space itself, and a batch of any size completes.
  */
 import { ResultsDiffer, StoreFailed } from '../errors.js';
 import type { Evictable, FileStore } from './file-store.js';
@@ -19,7 +19,7 @@ export class Input {
     private readonly put: (evictable: Evictable) => Promise<Digest>,
   ) {}
 
-  /** Uploads the input early, if the store has space to spare. */
+  /** Uploads the input before a runner needs it, if the store has space to spare. */
   async cache(): Promise<void> {
     try {
       await this.#upload('cache');

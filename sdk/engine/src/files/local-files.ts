@@ -46,8 +46,8 @@ async function* contentOf(file: FileHandle): AsyncGenerator<Uint8Array> {
 }
 
 /**
- * Removes the partial files of killed downloads. They look like those of running downloads, so `writeWhole` survives
- * the removal of its own. Each folder is read once, because it may receive thousands of files.
+ * Removes the partial files of killed downloads. A running download's partial file looks the same and may be removed
+ * too, which `writeWhole` tolerates. Each folder is listed only once, because it may receive thousands of files.
  */
 export class Leftovers {
   readonly #folders = new Map<string, Promise<Map<string, string[]>>>();

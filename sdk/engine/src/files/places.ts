@@ -26,8 +26,8 @@ export interface Brought extends Partial<Digest> {
 }
 
 /**
- * The folder of the logs of ops. It lies below an execution's folder, which a bucket's policy must allow anyway. Each
- * `stepId` removes its own log.
+ * The store's folder for the logs of ops. It lies below an execution's folder, so that a bucket's policy needs no extra
+ * rule for it. The work of each `stepId` removes its own log.
  */
 export const OP_LOGS = 'op-logs/';
 
@@ -81,7 +81,7 @@ export class Places {
     else if (!('key' in to)) await writeStream(to, bytes);
     else {
       for await (const _ of bytes); // Only the digest matters.
-      // The destination may hold an earlier object of the same size.
+      // Pass a check of the content, because the destination may hold an earlier object of the same size.
       return await this.#move(key, to.key, digest.bytes, () => this.holds(to, digest));
     }
     await this.store.remove([key]).catch(ignoreLastingRefusal);
@@ -136,7 +136,8 @@ export class Places {
     try {
       await this.store.move(from, to);
     } catch (error) {
-      // If the answer to a move was lost, the repeated one finds nothing to move.
+      // Check whether the object has arrived anyway. If the reply to a move was lost, the retry fails for lack of a
+      // source.
       const [there] = await this.store.list(to);
       if (there?.key === to && there.bytes === bytes && (await hasContent())) return;
       throwIfCancelled(this.signal);

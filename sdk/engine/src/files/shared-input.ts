@@ -1,7 +1,7 @@
 /**
- * Uploads an input once for several pieces of work. As with an `Input`, the store may refuse or evict the early copy.
- * The first piece of work that needs the input then uploads it again, while the others wait. The creator of a
- * `SharedInput` must remove it at the end.
+ * Uploads an input once for several pieces of work. As with an `Input`, the store may refuse or evict the copy that is
+ * uploaded ahead of time. The first piece of work that needs the input then uploads it again, while the others wait.
+ * The creator of a `SharedInput` must call `remove` when all the work has ended.
  */
 import { randomUUID } from 'node:crypto';
 import { ResultsDiffer, StoreFailed } from '../errors.js';
@@ -35,7 +35,7 @@ export class SharedInput {
     return this.#storedAs === undefined ? this.content.bytes : 0;
   }
 
-  /** Uploads the input early, unless the store already has it or has no space to spare. */
+  /** Uploads the input before a runner needs it, unless the store already has it or has no space to spare. */
   cache(by: Uploader): Promise<void> {
     return this.#inTurn(by, async () => {
       try {

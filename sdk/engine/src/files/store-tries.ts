@@ -16,7 +16,10 @@ const MAX_REFUSAL_BYTES = 8_192;
 const REFUSAL_WITHIN_MS = 2_000;
 /** Cloudflare reports an unreachable or slow server with 520 and above. */
 const FIRST_PROXY_STATUS = 520;
-/** Cloudflare asks for a pause of 120 s with this status, even if a tunnel only reconnects. */
+/**
+ * Cloudflare's status for a tunnel that is down. Its `Retry-After` is ignored, because it asks for 120 s even if the
+ * tunnel is only reconnecting.
+ */
 const TUNNEL_DOWN = 530;
 /** Matches an error body from the gateway's store or from S3, as opposed to a proxy's page. */
 const STORE_ERROR = /"error"\s*:|<Code>/;
@@ -46,7 +49,7 @@ export class StoreTries {
     }
   }
 
-  /** The transfer has advanced, so neither this try nor an earlier one counts. */
+  /** Resets the retry limits after the transfer has made progress. */
   reset(): void {
     this.#tries = 0;
     this.#outage = undefined;

@@ -29,7 +29,9 @@ export interface RetryOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What a host knows about a gateway beyond this process. It is notified of successful and failed requests. */
+/**
+ * Keeps a record of a gateway's answers that outlives this process. It is notified of successful and failed requests.
+ */
 export interface Contact {
   /** The gateway has answered at this address, so a failure is an outage. */
   readonly isKnown: boolean;
@@ -40,7 +42,7 @@ export interface Contact {
 /** The key of a {@link Contact} in the options of an engine. */
 export const CONTACT: unique symbol = Symbol('contact');
 
-/** The first pause between two tries. It doubles up to the last. */
+/** The first pause between two tries. Each further pause is twice as long, up to {@link LAST_PAUSE_MS}. */
 const FIRST_PAUSE_MS = 200;
 const LAST_PAUSE_MS = 5_000;
 /** How long to retry a gateway that has never answered, which suggests a wrong address rather than a restart. */
@@ -118,14 +120,15 @@ export class GatewayApi {
   }
 
   /**
-   * Makes one try. Once the address is confirmed, a reply that is not the gateway's own counts as an outage, unless it
-   * says that the request is too large, or that an extension's route is missing.
+   * Makes one try. Once the gateway is known to be at this address, a reply from anything else, such as a proxy, counts
+   * as an outage. The exceptions are a reply that the request is too large, and a 404 for an optional route.
    */
   async #request(method: string, path: string, body: Json | undefined, signal?: AbortSignal): Promise<Answer | Error> {
     let reply = await this.#try(method, path, body, signal);
     this.#isConfirmed ||= this.#contact?.isKnown === true;
     if (this.#isConfirmed && isPlainNoRoute(reply) && !SPECIFIED.test(`${method} ${path}`)) {
-      // Probe a known route, because a gateway without this extension may send the same plain 404 as a starting proxy.
+      // Probe a route that every gateway has, because a gateway without the optional route may send the same plain 404
+      // as a proxy that is starting.
       const probe = await this.#try('GET', '/jobs/00000000-0000-0000-0000-000000000000', undefined, signal);
       const isUp = !(probe instanceof Error) && probe.isOwn;
       if (isUp) reply = await this.#try(method, path, body, signal);

@@ -44,7 +44,7 @@ export class JobLost extends Error {
 /** The gateway has ended the job because this program was silent. */
 export class JobAbandoned extends JobLost {}
 
-/** The owner of the job's host has taken the host back. */
+/** The job was handed back, because the owner of its host wants the host for other use. */
 export class JobHandedBack extends JobLost {}
 
 /** Why a job failed, for the gateway's history. */
@@ -76,8 +76,8 @@ export async function createJob(
   if (answer.status >= 300) throw new Refused(`the gateway refuses the job: ${messageOf(answer)}`);
   const { id, state, cancel, created } = answer.body;
   if (isOver(answer.body) || cancel != null) return undefined;
-  // The specification has no field `created`. Without it, a job that is not running counts as new, because it has
-  // seen no op.
+  // A gateway that implements only ReelBolt's specification sends no `created`. A job that is not running then counts
+  // as new, because it has received no op.
   return { id: String(id), isNew: answer.status === 201 || (created ?? state !== 'Running') === true };
 }
 

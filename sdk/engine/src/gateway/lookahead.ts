@@ -1,7 +1,10 @@
 /** Limits how much of a batch is uploaded before it has a runner. The rest waits here, in order. */
 import { throwIfCancelled } from './gateway-api.js';
 
-/** This many pieces of work may upload early, whatever their size. More may while their total size is small. */
+/**
+ * This many pieces of work may upload before they have a runner, whatever their size. More may do so while their total
+ * size is small.
+ */
 const MIN_AHEAD = 4;
 const MAX_AHEAD = 256;
 const MAX_AHEAD_BYTES = 1024 ** 3;

@@ -2,10 +2,10 @@
 import type { GatewayApi, Json, RetryOptions } from './gateway-api.js';
 import type { JobOrder, Target } from './job.js';
 
-/** The reasons of a route, from the best prospect to the worst. */
+/** The values of {@link Prospect.reason}, from the most to the least promising for a job. */
 const REASONS = ['busy', 'unavailable', 'avoided', 'unmet', 'no_runner'] as const;
 
-/** What a job can expect at one target. */
+/** The gateway's answer on whether one target, an organisation's own runners or the pool, can take a job. */
 export interface Prospect {
   /** `busy`: matching runners take work. `unavailable`: they are paused, draining or quarantined. */
   readonly reason: (typeof REASONS)[number];
@@ -39,7 +39,10 @@ const SPECIFIED_REQUIREMENTS = ['runtimeImageDigest', 'fontsetVersion'];
 const RECONNECT_MS = 90_000;
 const REBOOT_MS = 300_000;
 
-/** Returns the route to the order's own target, or with `mayMove` to the other target if that is better. */
+/**
+ * Asks the gateway whether runners at the job's target can take it. With `mayMove`, the result is for the other target
+ * (the pool or the organisation's own runners) if the job's chances are better there.
+ */
 export async function findRoute(
   api: GatewayApi,
   order: JobOrder,

@@ -193,7 +193,9 @@ export class MediaSession extends TransferSession {
   }
 }
 
-/** Whether a program that has seen the first result could go on with the second. */
+/**
+ * Whether a replayed op's result `after` is close enough to `before`, which the caller has seen, for the work to go on.
+ */
 function isSame(op: string, before: Json, after: Json): boolean {
   if (op === 'stage') return before['sha256'] === after['sha256'];
   // Versions of ffmpeg report the same failure with different exit codes.

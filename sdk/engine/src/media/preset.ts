@@ -60,7 +60,8 @@ export async function runPreset(runner: PresetRunner, order: PresetOrder): Promi
 
 async function encodeAndVerify(runner: PresetRunner, order: PresetOrder): Promise<PresetResult> {
   const { preset, input, output, allowDamaged = false, maxDurationSec } = order;
-  // A gateway replica lists only its own runners. For the others, ffprobe's version stands in for ffmpeg's.
+  // The version of ffprobe stands in for that of ffmpeg if the gateway does not list the runner. That happens when the
+  // runner is connected to another replica of the gateway.
   let probeVersion = '';
   const ffprobe: Ffprobe = async (argv) => {
     const answer = await runner.ffprobe(['-show_program_version', ...argv]);
@@ -99,7 +100,7 @@ async function encodeAndVerify(runner: PresetRunner, order: PresetOrder): Promis
 }
 
 function shortened({ argv, expected, ...rest }: Plan, limitSec: number): Plan {
-  // The limit may fall into a gap between frames, so an earlier end alone is a notice and no error.
+  // `limitSec` may fall between two frames, so an output that only ends earlier gets a notice instead of an error.
   const cut = <Part extends { durationSec: number; isFirm: boolean }>(part: Part): Part =>
     part.durationSec > limitSec ? { ...part, durationSec: limitSec, isFirm: false } : part;
   return {

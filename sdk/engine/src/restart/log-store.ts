@@ -23,7 +23,10 @@ interface Series {
 const RECORDS_AT_ONCE = 16;
 /** How often a record must be missing, while the head is readable, before it counts as absent. */
 const ABSENT_AFTER_TRIES = 3;
-/** A new job replaces a head that is older than this, because a store that expires its files removes the head first. */
+/**
+ * A new job rewrites the log's head object if it is older than this, because a store that expires old files would
+ * remove the head first.
+ */
 const RENEW_HEAD_AFTER_MS = 60_000;
 
 export class LogStore {
@@ -51,9 +54,9 @@ export class LogStore {
   }
 
   /**
-   * Reads the log. Returns undefined if the store has no usable log, or allows none. For a new job, a store that cannot
-   * list is read only if `isNeeded`.
-   * @throws at an outage, or if a listed log cannot be signed
+   * Reads the log. Returns undefined if the store has no usable log, or refuses access to it. For a new job, a store
+   * that cannot list its keys is read only if `isNeeded`.
+   * @throws at an outage, or if the store lists the log but cannot sign a URL for it
    */
   async read(isNewJob: boolean, isNeeded: boolean): Promise<RunLog | undefined> {
     // List first, because a bucket may answer 403 for an absent object, and a download would retry that.
@@ -161,7 +164,7 @@ export class LogStore {
     const text = recordOf(series.lastText, series.log, log);
     this.#recordKeys.add(key);
     await this.#put(key, text);
-    // The log may have been removed meanwhile.
+    // Update `#series` only if the log has not been removed during the upload.
     if (this.#series === series) this.#series = { ...series, count: series.count + 1, lastText: text, log };
   }
 

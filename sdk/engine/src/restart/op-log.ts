@@ -50,7 +50,9 @@ export class OpLog {
     return isSessionAhead(this.#state);
   }
 
-  /** The earlier job that answered the latest step, if the current one did not. */
+  /**
+   * The id of the earlier job whose logged outcome the latest step got. Undefined if the step went to the current job.
+   */
   get inheritedFrom(): string | undefined {
     return this.#state.inheritedFrom;
   }
@@ -84,8 +86,8 @@ export class OpLog {
   }
 
   /**
-   * How to restore the current session. It is undefined while earlier jobs answer the steps, because the earlier run
-   * restored this job only after those steps, and this run must do so at the same point.
+   * How to restore the current session. It is undefined while steps still get the logged outcomes of earlier jobs. The
+   * earlier run restored this session only after those steps, and this run must do so at the same point.
    */
   get restoration(): Restoration | undefined {
     return this.#state.ahead.inherited.length > 0 ? undefined : restorationOf(this.#state);
@@ -96,7 +98,7 @@ export class OpLog {
     this.#apply({ type: 'journalDropped' });
   }
 
-  /** From now on a later run may continue in this session. */
+  /** Records that the session is restored, so that a later run may continue in it. */
   async markRestored(): Promise<void> {
     await this.#applyAndWrite({ type: 'sessionRestored' });
   }
@@ -162,9 +164,9 @@ export class OpLog {
       await store.write(log);
     } catch (error) {
       if (error instanceof Cancelled || error instanceof GatewayAway) throw error;
-      // A store that has refused a job's first log holds none, and may refuse the removal too.
+      // If the store has refused a job's first log, there is nothing to remove, and it may refuse the removal too.
       if (!hasOps && isRefusal(error)) store.disown();
-      // The work can go on without a log, but not with one that lacks an op.
+      // Remove the stored log, because the work can go on without a log, but not with one that lacks an op.
       await store.remove();
       warn(`after a restart this work would start over, because its log cannot be stored: ${(error as Error).message}`);
     }

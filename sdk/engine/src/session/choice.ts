@@ -1,4 +1,4 @@
-/** Asks the gateway which choice of a decision has a runner. */
+/** Finds the first of the placement choices from core/next-place.ts for which the gateway has a runner. */
 import { type Choice, type Decision, isMet } from '../core/next-place.js';
 import { type RetryOptions, sleep } from '../gateway/gateway-api.js';
 import type { JobOrder } from '../gateway/job.js';
@@ -20,7 +20,7 @@ export async function findChoice(
   if (choices.length === 0) return undefined;
   const until = awaitsAbsent === true ? Date.now() + Math.min(startWithinMs, EXPECT_WITHIN_MS) : 0;
   for (;;) {
-    // Check this before routing, so that a runner that connects between the two requests is not missed.
+    // Ask for expected runners before trying the choices, so that a runner that connects in between is not missed.
     let isExpected = Date.now() < until && (await expectsRunners(api, order, retryOptions));
     for (const choice of choices) {
       if (choice.needs === 'nothing') return choice;

@@ -64,8 +64,8 @@ function watch(
     const { stage, percent, detail, opId: of } = (progress ?? {}) as Json;
     const now = JSON.stringify(progress);
     if (typeof stage !== 'string' || (of !== undefined && of !== opId)) return;
-    // ReelBolt's `progress` has no field for a blocked task, so a fixed suffix marks it (remote-protocol.md, "Offered
-    // tasks").
+    // ReelBolt's `progress` has no field for a blocked task, so a fixed suffix of `detail` marks one
+    // (remote-protocol.md, "Offered tasks").
     const isBlocked = stage === 'waiting' && task !== undefined && String(detail).endsWith(task.blockedEnding);
     if (isBlocked && wasBlocked)
       onBlocked?.(String(detail).slice(0, -task.blockedEnding.length)).catch(() => undefined);

@@ -48,12 +48,17 @@ export class Placement {
   #order: JobOrder;
   #ticket: ReturnType<Lookahead['join']> | undefined;
   #job: { readonly id: string; readonly release: () => void } | undefined;
-  /** The purpose of a job that the gateway may have created, although its id has not been received. */
+  /**
+   * The `purpose` field of a job request that has got no reply. Repeating the request with it finds the job, which the
+   * gateway may have created.
+   */
   #requested: string | undefined;
   #hasOrdered = false;
   #endsAt = 0;
   #waitsFor = '';
-  /** The work's failures and its number of orders. For a task's job they outlive this placement. */
+  /**
+   * The work's failures, and the number of gateway jobs ordered for it. For an offered task, both outlive this object.
+   */
   readonly #history: { record: PlaceRecord; orders: number };
 
   constructor(context: SessionContext, log: OpLog) {
@@ -83,7 +88,9 @@ export class Placement {
     this.#order = { ...this.#order, name: this.#order.name ?? oneLine(name) };
   }
 
-  /** Runs an upload. Before the first job it waits for its turn in the batch. */
+  /**
+   * Runs an upload. If the work has ordered no job yet, the upload first waits for its turn in the `Lookahead` queue.
+   */
   async ahead(bytes: number, upload: () => Promise<void>): Promise<void> {
     if (!this.#hasOrdered && this.#ticket === undefined) {
       this.#ticket = this.#context.lookahead.join(this.#line, bytes, this.#context.signal);
@@ -114,7 +121,8 @@ export class Placement {
       const isFirst = !this.#hasOrdered;
       if (isFirst && task !== undefined) await this.#follow(this.#decide({ type: 'attemptBegan' }), wait.retryOptions);
       const { target, unchecked, canSteer } = await findRoute(api, this.#order, mayMove, wait.retryOptions);
-      // A gateway that knows only the specification has nothing but its idle limit to end the job of a dead client.
+      // Keep the default idle limit at a gateway that implements only ReelBolt's specification, because nothing else
+      // there ends the job of a dead client.
       let next: OpenJob | JobOrder = { ...this.#order, target, ...(!canSteer && { idleTimeoutSec: undefined }) };
       while (!('jobId' in next)) {
         await this.end(wait.retryOptions);
@@ -166,7 +174,9 @@ export class Placement {
     this.#log.gaveUp(why);
   }
 
-  /** Handles a failed op or task. The work leaves its runner if the decision finds another one. */
+  /**
+   * Handles a failed op or task. The work moves to another runner if core/next-place.ts allows one that is available.
+   */
   async afterFailure(
     event: PlaceEvent,
     failure: Failure,
@@ -221,7 +231,8 @@ export class Placement {
     const jobId = this.#job?.id ?? asked;
     if (jobId !== undefined)
       await (failure ? failJob(api, jobId, failure, retryOptions) : cancelJob(api, jobId, retryOptions));
-    // Keep the job after an abort, because the call may not have arrived. The cancel that follows the abort repeats it.
+    // Remember the job after an abort, because the request to end it may not have arrived. The cancel that follows the
+    // abort repeats that request.
     if (retryOptions.signal?.aborted !== true) this.forget();
   }
 

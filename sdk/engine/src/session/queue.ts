@@ -12,8 +12,8 @@ const LAST_POLL_MS = 1_000;
 const FIRST_ROUTE_MS = 700;
 const ROUTE_EVERY_MS = 10_000;
 /**
- * The routing interval for a task that no runner offers yet. Its first host may connect at the other target, where the
- * job must be ordered again.
+ * How often to ask the gateway about a task that no runner offers yet. The first runner that offers it may connect at
+ * the other target (the pool or the organisation's own runners), where the job must then be ordered again.
  */
 const UNOFFERED_EVERY_MS = 2_000;
 /** Each job polls for itself, and the wait can last all night, so the jobs of a large batch poll less often. */
@@ -74,7 +74,8 @@ export class QueueWait {
         if (looser) return looser;
         routeAt = Date.now() + this.#pauseAfter(route);
       }
-      // A gateway that knows only the specification would hold the request until the job has ended.
+      // Long-poll only a gateway that reports `waiting`. One that implements only ReelBolt's specification would hold
+      // the request until the job has ended.
       const canWait = 'waiting' in job && state !== 'Running';
       waitSec = canWait ? Math.max(1, Math.ceil((Math.min(routeAt, this.retryOptions.until) - Date.now()) / 1_000)) : 0;
       if (!canWait) await sleep(Math.min(FIRST_POLL_MS * 2 ** polls, LAST_POLL_MS), signal);
@@ -90,7 +91,8 @@ export class QueueWait {
   async #review(order: JobOrder): Promise<Route> {
     const { api, mayMove, startWithinMs } = this.context;
     const route = await findRoute(api, order, mayMove, this.retryOptions);
-    // Jobs have a time limit, so the queue of a busy runner moves, even if one job takes hours.
+    // A wait for busy runners does not count as stalled, even if one job takes hours, because every job has a time
+    // limit.
     const isMoving = route.reason === 'busy' && (route.canSteer || route.freeSlots === 0);
     if (isMoving && startWithinMs === undefined) this.#since = Date.now();
     else if (Date.now() >= this.retryOptions.until) {

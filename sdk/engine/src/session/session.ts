@@ -30,8 +30,8 @@ export interface Step {
   readonly label: string;
   readonly args: (jobId: string) => Json | Promise<Json>;
   /**
-   * The path that, with `op`, identifies a restart's first call. A `stage` has none, because its path often follows the
-   * input's name.
+   * With `op`, this path identifies the call when a restarted program's first call is compared with the earlier run's.
+   * A `stage` has no path here, because its path often depends on the input's name.
    */
   readonly path?: string;
   readonly timeoutSec?: number | undefined;
@@ -101,7 +101,7 @@ export abstract class Session {
    */
   protected inCallOrder<T>(call: Promise<T>): Promise<T> {
     if (!this.log.isResumable) return call;
-    // The pause lets the previous caller make its next call first.
+    // `setImmediate` lets the previous caller make its next call before this call returns.
     this.#lastReturn = Promise.allSettled([this.#lastReturn, call]).then(() => setImmediate());
     return this.#lastReturn.then(() => call);
   }
@@ -110,7 +110,8 @@ export abstract class Session {
   async close(): Promise<void> {
     await this.#last;
     const { open } = this.placement;
-    // Cancel a session that is ahead of this run, because `close` would wait for an op that only the earlier run sent.
+    // Cancel the session if it has ops that this run has not reached, because `close` would wait for an op that only
+    // the earlier run sent.
     if (open === undefined || this.log.isAhead) return await this.cancel(END_WITHIN_MS);
     const { api, signal } = this.#context;
     // A run that starts while the session closes must not resume it.
@@ -137,7 +138,10 @@ export abstract class Session {
     await this.placement.end({ until: Date.now() + withinMs });
   }
 
-  /** Like `cancel`, but for good, and the gateway records `error` as the job's failure. The engine calls it. */
+  /**
+   * Like `cancel`, but the session accepts no further op, and the gateway records `error` as the job's failure.
+   * `Engine` calls it when the work throws.
+   */
   async fail(error: unknown, withinMs: number): Promise<void> {
     this.#hasFailed = true;
     this.placement.leaveLine();
@@ -194,7 +198,7 @@ export abstract class Session {
     try {
       for (;;) {
         throwIfCancelled(signal);
-        // A step that ran beside the failed one must not order a job that nobody would end.
+        // After the work has failed, a concurrent step must not order a new job, because nobody would end that job.
         if (this.#hasFailed) throw new Cancelled('the work has ended');
         try {
           await this.#prepare();

@@ -11,7 +11,10 @@ export class TaskJob {
   executionId: string = randomUUID();
   /** How many gateway jobs have been ordered for this task's job. */
   orders = 0;
-  /** Resolves when this job may run alone. The sender sets it for each attempt. */
+  /**
+   * Called before a try in which one more crash would end the job. It resolves when no other job of the sender is in
+   * such a try. The sender sets it for each attempt.
+   */
   takeTurn: () => Promise<void> = async () => undefined;
 
   /**

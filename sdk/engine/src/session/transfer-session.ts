@@ -200,20 +200,24 @@ export abstract class TransferSession extends Session {
   }
 
   /**
-   * Runs a stage op after its upload. In resumable work it takes its turn at once, so that the order of ops does not depend
-   * on the speed of uploads. A stream cannot do that, because a later op may feed it.
+   * Runs a stage op after its upload. In resumable work the op is queued before the upload has finished, so that the
+   * order of ops does not depend on the speed of uploads. The op of a stream is queued only afterwards, because a later
+   * op may feed that stream.
    */
   protected async runStage(source: Source, step: Promise<Step>): Promise<void> {
     const isStream = typeof source !== 'string' && !(source instanceof Uint8Array) && !isStored(source);
     await this.run(this.log.isResumable && !isStream ? step : await step);
   }
 
-  /** Uploads a source now, to stay until the work ends. The step lets the runner fetch it, as often as needed. */
+  /**
+   * Uploads a source now, and keeps it in the store until the work ends. The returned step lets a runner fetch it, as
+   * often as needed.
+   */
   protected async staging(source: Source, path: string, options: StageOptions): Promise<{ step: Step; key: string }> {
     const { label = `stage ${path}` } = options;
     if (isStored(source)) {
-      // Capture a separate variable, because a closure over `source` would also keep a `Buffer` alive through the other
-      // branch's step.
+      // Capture `stored` instead of `source`. Closures share their captured variables, so capturing `source` would also
+      // keep an uploaded `Buffer` in memory for as long as its step exists.
       const stored = source;
       const { key } = stored;
       const identity = async (): Promise<unknown> => [
@@ -227,7 +231,7 @@ export abstract class TransferSession extends Session {
     return { step: this.#stageStep(label, path, async () => ({ key, ...digest })), key };
   }
 
-  /** Like `staging`, but the upload waits for its turn in the batch, and the store may evict it. */
+  /** Like `staging`, but the upload waits for its turn in the `Lookahead` queue, and the store may evict the copy. */
   protected async stagingInTurn(source: Source, path: string, options: StageOptions): Promise<Step> {
     this.placement.suggestName(basename(typeof source === 'string' ? source : isStored(source) ? source.key : path));
     const { label = `stage ${path}` } = options;

@@ -67,7 +67,8 @@ export class WorkspaceSession extends TransferSession {
 
   async writeFile(path: string, content: string | Uint8Array, options: { label?: string } = {}): Promise<void> {
     const encoding = typeof content === 'string' ? 'utf8' : 'base64';
-    // Resumable work keeps this step until it ends, so the journal's copy replaces the one in memory.
+    // Resumable work keeps this step until the work ends. To save memory, `kept` is later replaced by a reference to
+    // the journal's copy.
     let kept: string | StoredContent = typeof content === 'string' ? content : Buffer.from(content).toString(encoding);
     await this.run({
       op: 'writeFile',
