@@ -25,7 +25,7 @@ const COMMAND = 'reelhost bencher up';
 /** Runs until stopped. `notes` are printed first. @returns the exit code */
 export async function bencherUp(flags: BencherUpFlags, notes: readonly string[]): Promise<number> {
   if (flags.key !== undefined) {
-    // The title replaces the arguments in the process list.
+    // Hide the key from the process list, in which the title replaces the arguments.
     process.title = COMMAND;
     process.env['BENCHER_RUNNER_KEY'] = flags.key;
     printNotice('warning: --key shows in the process list and the shell history; use --key-file or BENCHER_RUNNER_KEY');

@@ -22,7 +22,7 @@ export const NO_GUEST: GuestRules = {
   stay_awake: false,
 };
 
-/** Why the host may not work now; null when it may. The reason that lasts longest comes first. */
+/** Returns why the host may not work now, or null if it may. Of several reasons it returns the longest-lasting one. */
 export function whyClosed(rules: GuestRules, facts: GuestFacts): GuestStatusFile['closed'] {
   const hours = rules.hours.flatMap((text) => parseWorkHours(text) ?? []);
   if (!isWorkTime(hours, facts.wallMs, facts.timeZone)) {

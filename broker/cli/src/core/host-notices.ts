@@ -9,7 +9,7 @@ export const IDLE_AFTER_MS = 30_000;
 export const FIRST_POLL_MS = 500;
 /** The time until the next poll if the queue could not be read, as just after a start. */
 const POLL_AGAIN_MS = 2_000;
-/** How long the host must be unhealthy for a notice, and then healthy for the next one. */
+/** How long the host must be unhealthy before a notice is sent, and then healthy before another may be sent. */
 export const HEALTH_LASTS_MS = 60_000;
 
 /** The problem codes of a crashed component, in the order in which a notice lists them. */
@@ -23,7 +23,7 @@ export class IdleRule {
   #emptySince: number | null = null;
   #pollAt: number;
 
-  /** @param tally the ends since the last `idle` */
+  /** @param tally counts the jobs that have ended since the last `idle` notice */
   constructor(
     public tally: EndTally,
     now: number,
@@ -31,14 +31,17 @@ export class IdleRule {
     this.#pollAt = now + FIRST_POLL_MS;
   }
 
-  /** Records that jobs have ended. Call it also for ends that are not counted, because those jobs were queued too. */
+  /**
+   * Records that jobs have ended. Call it also for jobs that the notice will not count, because they too show that the
+   * queue was not empty.
+   */
   ended(ends: Ends, now: number): void {
     this.tally = withEnds(this.tally, ends);
     this.#emptySince = null;
     this.#pollAt = now + FIRST_POLL_MS;
   }
 
-  /** Milliseconds until the next poll, whose result goes to {@link looked}. Null while no end is counted. */
+  /** Milliseconds until the next poll, whose result goes to {@link looked}. Null while the tally has no ended job. */
   dueIn(now: number): number | null {
     return totalOf(this.tally) === 0 ? null : Math.max(0, this.#pollAt - now);
   }
@@ -84,7 +87,7 @@ export class HealthRule {
     return false;
   }
 
-  /** Records a failure that counts at once. Returns true unless `unhealthy` has been announced already. */
+  /** Records a permanent failure, for which `unhealthy` is due at once. Returns false if that is announced already. */
   failedForGood(): boolean {
     const isDue = !this.#isAnnounced;
     this.#isAnnounced = true;
@@ -93,8 +96,8 @@ export class HealthRule {
 }
 
 /**
- * Builds the `unhealthy` notice. A long notice is truncated, so crashes come first, led by that of the component
- * `givenUp`, whose failure ends the host.
+ * Builds the `unhealthy` notice. It lists crashes first, because a long notice is truncated.
+ * @param givenUp the component whose failure ends the host, which is named before all others
  */
 export function unhealthyNotice(
   troubles: readonly { readonly code: string; readonly message: string }[],

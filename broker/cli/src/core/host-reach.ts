@@ -39,13 +39,13 @@ export function withoutBroker({ wants, isUpRunning, ownHost, isLate }: BrokerAbs
 export interface FfmpegAbsence {
   /** The ffmpeg executor, as `up` reports it. */
   readonly executor: 'unlisted' | 'starting' | 'unusable';
-  /** What the executor itself reports. */
+  /** The fault that the executor itself reports, if any. */
   readonly fault: { readonly isAtStart: boolean } | undefined;
   readonly isStopping: boolean;
   readonly isOnDemand: boolean;
   readonly isWithinJob: boolean;
   readonly ownHost: OwnHost;
-  /** An executor that `up` does not list has had enough time to connect. */
+  /** The command has waited long enough for an executor to connect, even one that `up` does not list. */
   readonly isPastGrace: boolean;
   readonly isLate: boolean;
 }
@@ -64,6 +64,7 @@ export function withoutFfmpeg(seen: FfmpegAbsence): FfmpegAction {
   if (seen.isStopping) return isPastGrace || seen.isWithinJob ? 'submit' : 'wait';
   const isOverdue = executor === 'unlisted' ? isPastGrace : seen.isLate;
   if (fault === undefined && executor !== 'unusable' && seen.ownHost !== 'failed' && !isOverdue) return 'wait';
-  // After a fault that arose later than the start, leave the host running: a new one might fall back to no sandbox.
+  // Do not end the host for a fault that arose after the executor's start, because a new host might fall back to
+  // running without a sandbox.
   return (fault?.isAtStart ?? executor === 'unusable') && seen.isOnDemand ? 'end host' : 'fail';
 }

@@ -92,7 +92,10 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
   },
 };
 
-/** The texts of less important events, which follow the component's name. `{field}` stands for the event's field. */
+/**
+ * The texts of less important events. Each is printed after the component's name, with `{field}` replaced by that field
+ * of the event.
+ */
 const DETAILS: Readonly<Record<string, string>> = {
   'up.part_started': 'started as process {pid}',
   'up.part_stopped': 'has ended',

@@ -1,6 +1,6 @@
 /**
- * Decides what `[notify]` announces, and when. A token bucket bounds the rate: ends that cannot each get a notice of
- * their own become one summary. It holds a bounded number of ends, however many jobs finish.
+ * Decides which ended jobs `[notify]` announces, and when. A token bucket limits the rate of notices, and jobs that
+ * cannot each get a notice share one summary. The queue's memory is bounded, however many jobs finish.
  */
 
 export const END_STATES = ['done', 'failed', 'cancelled'] as const;
@@ -21,7 +21,7 @@ export interface Notice {
 /** The notice of one job's end, or a summary of several. */
 export interface EndNotice extends Notice {
   readonly state: EndState;
-  /** Distinguishes the several ends of a retried job. A summary has no key. */
+  /** Identifies this end of the job, because a retried job ends several times. A summary has no key. */
   readonly key?: string;
   /** When the job ended, in Unix milliseconds. A summary has no time. */
   readonly endedAt?: number;
@@ -30,7 +30,7 @@ export interface EndNotice extends Notice {
 /** The ends of jobs that the broker has reported in one message. */
 export interface Ends {
   readonly notices: readonly EndNotice[];
-  /** Counts further ends, of which nothing else is known. */
+  /** How many more jobs have ended in each state, besides those in `notices`. Nothing else is known about them. */
   readonly unlisted: EndCounts;
 }
 
@@ -41,7 +41,7 @@ export interface EndTally {
   readonly firstIds: Readonly<Partial<Record<EndState, string>>>;
 }
 
-/** For each state in `on`, since when it has been there without a break, in Unix milliseconds. */
+/** For each state that `[notify]` lists in `on`, the time (Unix ms) since which it has been listed without a break. */
 export type WantedSince = Readonly<Partial<Record<EndState, number>>>;
 
 export interface NoticeLimits {
@@ -49,14 +49,14 @@ export interface NoticeLimits {
   readonly intervalMs: number;
 }
 
-/** A summary's state is the first of these in which any of its jobs has ended. */
+/** A summary gets the first state of this list in which any of its jobs has ended. */
 const WORST_FIRST: readonly EndState[] = ['failed', 'cancelled', 'done'];
 const MAX_VALUE_CHARS = 120;
 
 export const NO_ENDS: EndTally = { counts: { done: 0, failed: 0, cancelled: 0 }, firstIds: {} };
 
 export class NoticeQueue {
-  /** The oldest waiting ends, up to `burst`. `#tally` counts all waiting ends. */
+  /** The oldest notices that wait to be sent, at most `burst` of them. `#tally` counts all ended jobs that wait. */
   #listed: EndNotice[] = [];
   #tally = NO_ENDS;
   /** When the token bucket will be full again. */
@@ -71,7 +71,7 @@ export class NoticeQueue {
     this.limits = limits;
   }
 
-  /** Queues ends. `unlisted` counts further ends, of which nothing else is known. */
+  /** Queues the notices of ended jobs. `unlisted` counts further ended jobs, of which only the state is known. */
   add(notices: readonly EndNotice[], unlisted: EndCounts = NO_ENDS.counts): void {
     for (const notice of notices) if (this.#listed.length < this.limits.burst) this.#listed.push(notice);
     this.#tally = withEnds(this.#tally, { notices, unlisted });
@@ -145,20 +145,23 @@ export function summaryOf(tally: EndTally): EndNotice {
   return { id, state, what: `${total} ${total === 1 ? 'job' : 'jobs'}: ${parts.join(', ')}` };
 }
 
-/** Updates the times for a new `on` at `now` (Unix ms). Without `before`, its states count as wanted from the start. */
+/**
+ * Returns since when each state has been wanted, after the `on` setting was read at `now` (Unix ms). Without `before`,
+ * every state in `on` counts as having always been wanted.
+ */
 export function nextWanted(before: WantedSince | undefined, on: readonly NoticeState[], now: number): WantedSince {
   const states = END_STATES.filter((state) => on.includes(state));
   return Object.fromEntries(states.map((state) => [state, before === undefined ? 0 : (before[state] ?? now)]));
 }
 
-/** Leaves out the ends whose state `on` lacks, or lacked when they happened. `now` is in UTC ms. */
+/** Drops the ended jobs whose state is not in the `on` setting, or was not when they ended. `now` is in Unix ms. */
 export function wantedEnds({ notices, unlisted }: Ends, wanted: WantedSince, now: number): Ends {
   const isLeftOut = ({ state, endedAt = now }: EndNotice): boolean => {
     const since = wanted[state];
     // A time in the future means that the clock was set back, which must not silence new ends.
     return since === undefined || (endedAt < since && since <= now);
   };
-  // Unlisted ends have no time, so leave them out whenever a listed end of their state is left out.
+  // The end times of jobs that are only counted are unknown, so drop a state's count if any of its notices is dropped.
   const leftOut = new Set(notices.filter(isLeftOut).map(({ state }) => state));
   return {
     notices: notices.filter((notice) => !isLeftOut(notice)),

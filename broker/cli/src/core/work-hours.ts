@@ -63,7 +63,7 @@ export function nextWorkTime(hours: readonly WorkHours[], wallMs: number, timeZo
   const [wait] = hours.map(({ from }) => wrap(from - now) || WEEK).sort((a, b) => a - b);
   if (wait === undefined) return null;
   const guess = Math.floor(wallMs / MINUTE_MS + wait) * MINUTE_MS;
-  // Correct the guess if daylight saving time begins or ends before then.
+  // Correct `guess` if daylight saving time begins or ends between now and that moment.
   const late = wrap(minuteOfWeek(guess, timeZone) - now - wait);
   return guess - (late > WEEK / 2 ? late - WEEK : late) * MINUTE_MS;
 }

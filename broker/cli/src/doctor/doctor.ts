@@ -135,8 +135,8 @@ function withOptionalFfmpeg(result: CheckResult, work: string): CheckResult {
 }
 
 /**
- * Reports if a logout would end the running host, or else one that is started from here. It reports nothing if the
- * service check has already warned of that, because the remedy is the same.
+ * Reports if a logout would end the running host or, if none runs, a host started from this shell. It reports nothing
+ * if the service check has already warned of the logout, because the remedy is the same.
  */
 async function checkLogout({ up }: HostStatus, service: ServiceChecks): Promise<CheckResult[]> {
   const end = service.warnsOfLogout ? undefined : await logoutEnd(up?.alive === true ? up.pid : process.pid);
@@ -154,7 +154,7 @@ function checkHost({ state, troubles, broker, up }: HostStatus): CheckResult[] {
   return [...troubles.map(({ code, message, fix }) => fail(code, message, fix)), ...outdated];
 }
 
-/** A host chooses its sandbox when it starts, so it does not use one that was installed or repaired since. */
+/** Warns if a sandbox works now, but the running host has none. A host chooses its sandbox only when it starts. */
 function checkHostSandbox({ warnings }: HostStatus, checks: readonly CheckResult[]): CheckResult[] {
   const isUnconfined = warnings.some(({ code }) => code === 'sandbox_none');
   const worksHere = checks.some(({ code, state }) => code === 'sandbox' && state === 'pass');

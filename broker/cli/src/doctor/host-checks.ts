@@ -36,7 +36,8 @@ export function checkPlatform(): CheckResult {
 }
 
 /**
- * Asks the broker program whether it could start here. It applies its rules in this order, so a failure hides the rest.
+ * Asks the broker program whether it could start here. The broker checks the journal's SQLite module, the state
+ * directory and the socket in this order, so the checks after a failed one are skipped.
  */
 export async function checkBroker({ stateDir, socket }: HostPaths): Promise<CheckResult[]> {
   const args = [COMMAND_FILE, 'broker', '--state-dir', stateDir, '--socket', socket];

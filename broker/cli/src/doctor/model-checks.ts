@@ -14,7 +14,7 @@ export async function checkModel(config: UpConfig | undefined, bridge?: BridgeSt
   if (bridge?.alive === true && bridge.model?.isUnused === true) {
     return [warn('model', '[model] is not shared, because a reelhost gateway relays no requests', 'remove [model]')];
   }
-  // Other checks report a missing native module and wrong settings.
+  // Ignore errors here, because other checks report a missing native module and wrong settings.
   return await import('@reelhost/bridge/main')
     .then((main) => main.checkModel(flagsOfPart(config, 'bridge')))
     .catch(() => []);

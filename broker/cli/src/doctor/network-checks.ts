@@ -58,7 +58,7 @@ function checkName(host: string): Promise<CheckResult> {
 
 async function checkProtocol(flags: readonly string[], date: string | undefined): Promise<CheckResult[]> {
   const skewMs = Date.now() - Date.parse(date ?? '');
-  // The check of the broker reports a missing native module.
+  // Ignore a failed import, because `checkBroker` reports a missing native module.
   const bridge = await import('@reelhost/bridge/main').catch(() => undefined);
   return bridge?.checkUpstream(flags, Number.isNaN(skewMs) ? null : skewMs) ?? [];
 }

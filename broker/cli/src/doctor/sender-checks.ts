@@ -53,7 +53,7 @@ async function checkAccess(access: Access, file: string): Promise<CheckResult> {
   try {
     token = readSettingsFile(tokenFile).trim();
   } catch (error) {
-    // The path is not repeated: it may be the token itself, given by mistake.
+    // Leave the path out of the message, because the user may have given the token itself as the path.
     return untried(
       `the token for ${gateway} cannot be read (${readFailureOf(error)})`,
       `correct token_file, or ${REJOIN}`,

@@ -21,7 +21,7 @@ function checkWatchedFolders({ watch }: UpConfig): CheckResult[] {
 }
 
 function checkWatchEncoder({ watch, executor }: UpConfig, { broker, up }: HostStatus): CheckResult[] {
-  // The ffmpeg executor of an on-demand host does not count, because it ends when the permanent host takes over.
+  // Ignore the ffmpeg executor of an on-demand host, because it ends when `up` starts with this configuration.
   const isTemporary = (name: string | null): boolean => up?.config === LOCAL_HOST && name === 'ffmpeg';
   const isConnected = broker.executors.some(({ name, tasks }) => LOCAL_RUN_TASK in tasks && !isTemporary(name));
   if (isConnected || executor.some(({ name }) => name === 'ffmpeg')) return [];

@@ -23,7 +23,10 @@ interface Cause {
 
 interface OfferedTask {
   readonly name: string;
-  /** The failure for which the host gets no job of this task before `until`, and then one at a time. */
+  /**
+   * The failure for which the host is quarantined for this task, or null. The host gets no job of the task before
+   * `until`, and after that only one at a time.
+   */
   readonly quarantine: {
     readonly code: string;
     readonly message: string;
@@ -50,7 +53,7 @@ interface Device extends Readonly<Record<string, unknown>> {
   readonly causes?: readonly Cause[];
   /** When the device was last seen. Null if it has never connected. */
   readonly lastSeenAt: string | null;
-  /** When two hosts were last seen with this key. Null unless that was within a day. */
+  /** When two hosts were last seen using this device's key. Null unless that was within the past day. */
   readonly sharedKeyAt?: string | null;
   /** The failure for which the host is quarantined. Null if it is not. */
   readonly quarantine?: { readonly code: string; readonly message: string } | null;

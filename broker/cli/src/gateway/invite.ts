@@ -24,7 +24,7 @@ export async function invite(
   options: GatewayLocation & { org?: string; sender?: string; json?: boolean },
 ): Promise<number> {
   const { org, sender } = options;
-  // A gateway without senders would ignore the name, and invite a runner.
+  // Refuse if the gateway is too old to know senders, because it would ignore `--sender` and invite a runner.
   if (sender !== undefined && (await readSenders(options)) === undefined) {
     throw new CommandError(
       ExitCode.unexpected,

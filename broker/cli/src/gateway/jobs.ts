@@ -53,7 +53,7 @@ async function queryOf(options: GatewayJobsOptions): Promise<Query> {
   const query: Query = {};
   for (const [flag, parameter] of Object.entries(FILTERS)) {
     const value = options[flag as keyof typeof FILTERS];
-    // An unset shell variable must not select every job.
+    // Reject an empty filter, so that an unset shell variable does not select every job.
     if (value === '') throw usage(`--${flag} is empty`);
     if (value !== undefined) query[parameter] = flag === 'runner' ? await runnerKeyOf(value, options) : value;
   }

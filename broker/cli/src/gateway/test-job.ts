@@ -9,11 +9,14 @@ import type { GatewayJob } from './job-text.js';
 import { askGateway, type GatewayLocation } from './owner-access.js';
 
 const JOB_TYPE = 'video.compile';
-/** The wait for the job's start must be shorter than the timeout of a request to the gateway. */
+/** How long to wait for the job to start. This must be shorter than the timeout of a request to the gateway. */
 const START_TIMEOUT_SEC = 10;
 const ENCODE_TIMEOUT_SEC = 12;
 const TRANSFER_TIMEOUT_SEC = 12;
-/** The encode is the first op, so it may have to wait for an executor that leaves standby and repeats its probes. */
+/**
+ * How long to wait for an op's result. The first op may have to wait while an executor leaves standby and repeats its
+ * probes.
+ */
 const OP_ANSWER_WITHIN_MS = 75_000;
 const MAX_FILE_BYTES = 1024 ** 2;
 /** The gateway ends the job after this time if this command is killed. */

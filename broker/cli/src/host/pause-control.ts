@@ -67,7 +67,7 @@ async function bridgeHeard(stateDir: string, paused: boolean): Promise<Heard> {
   for (;;) {
     const bridges = await readLiveBridges(stateDir);
     if (bridges.length === 0) return 'not-running';
-    // Check the code, because a bridge may also take no work for another reason.
+    // Look for the pause code `owner`, because a bridge may also be paused for another reason.
     if (bridges.every(({ pauseCode }) => (pauseCode === 'owner') === paused)) return 'yes';
     if (Date.now() >= until) return 'silent';
     await wait(POLL_MS);

@@ -37,7 +37,9 @@ const NOT_FINISHED = 'Suspended jobs are not finished. They continue when the pa
 const HOST_IS_STOPPING = 'The host is stopping, so it suspends nothing. "reelhost stop --now" ends its jobs.';
 const BRIDGE_IS_DOWN = "The bridge is down. Unless it is back within 45 s, the gateway's jobs expire.";
 
-/** This speaks only of jobs, because the host does not know what they have started through a daemon such as Docker. */
+/**
+ * This text mentions only jobs, because programs that they have started through a daemon such as Docker may still run.
+ */
 export const NO_JOB_RUNS = 'No job runs now.';
 
 interface NamedJob extends Pick<JobEntry, 'id' | 'from' | 'what'>, Partial<PauseLimits> {
@@ -51,7 +53,7 @@ interface NamedJob extends Pick<JobEntry, 'id' | 'from' | 'what'>, Partial<Pause
 
 export interface RemoteWork {
   readonly jobs: readonly NamedJob[];
-  /** The gateway's bridge is down, and `jobs` lists the jobs whose leases it has left to the next bridge. */
+  /** The gateway's bridge is down. `jobs` then lists the jobs whose leases it takes over when it restarts. */
   readonly isBridgeDown?: boolean;
   readonly modelRequests: number;
 }
@@ -69,7 +71,7 @@ export interface PauseEffect {
   readonly abortedModelRequests: number;
   /** Jobs that are cancelled or handed back, and that their executors have not stopped yet. */
   readonly stopping: number;
-  /** The gateway learns of the pause only from the next bridge. */
+  /** The bridge is down, so the gateway learns of the pause only when the bridge has restarted. */
   readonly isBridgeDown?: true;
 }
 
@@ -119,8 +121,8 @@ export async function awaitEffect(host: RunningHost, before: RemoteWork, waitsFo
 }
 
 /**
- * Adds the jobs whose sessions the bridge has closed for the pause. Its status file lags, so it may never have listed
- * one that it had just accepted, and it does not say why a job is gone.
+ * Adds to `effect` the jobs whose sessions the bridge has closed because of the pause. The bridge's status file is not
+ * enough: it may never have listed a job that was just accepted, and it does not say why a job is gone.
  */
 export async function withClosedSessions(host: RunningHost, effect: PauseEffect, since: number): Promise<PauseEffect> {
   const [handedBack, failed] = await Promise.all([
@@ -180,7 +182,7 @@ export function effectOf(
   };
 }
 
-/** Drops `isReplayed` from a job, except from a Remotion session, whose limits depend on it. */
+/** Drops `isReplayed` from a job. A Remotion session keeps it, because its time limits in a pause depend on it. */
 function listed({ isReplayed, ...job }: NamedJob): NamedJob {
   return { ...job, ...(isReplayed && job.staysInPause && { isReplayed }) };
 }
@@ -191,7 +193,7 @@ function named({ id, from, what, name, ops, suspended, currentSteps }: JobEntry)
   const reason = [step && `its step ${stepName(step.stepPath)} runs on`, stage === 'partly paused' && detail]
     .filter(Boolean)
     .join(': ');
-  // As in 0.4.0, `what` is the name of a remote job only.
+  // A remote job's name goes into `what`, as in the JSON of 0.4.0. A local job's name has a field of its own.
   const title = from === 'local' && name !== undefined ? { what, name } : { what: name ?? what };
   return { id, from, ...title, ...(reason && { reason }) };
 }

@@ -47,7 +47,7 @@ interface Answer extends Partial<PauseEffect> {
   readonly until: string | null;
   /** Jobs that have begun and not ended. With `--now`, suspended ones do not count. */
   readonly running?: number;
-  /** Scripts that only wait for jobs which the pause holds, if any. `running` leaves them out. */
+  /** How many scripts only wait for jobs that the pause keeps queued, if any. `running` leaves them out. */
   readonly heldScripts?: number;
   /** Queued jobs that may still start as part of a running script, if any. */
   readonly toStart?: number;
@@ -140,7 +140,10 @@ export async function resume(options: PathOptions & { json?: boolean }): Promise
   return answer(options, { paused: false, heard, until: null, closedBy: [...others.keys()] }, text);
 }
 
-/** With `--wait` the change inherits from the current pause, so that waiting does not make a timed pause endless. */
+/**
+ * Builds the pause request. With `--wait` it inherits the settings of the current pause, so that waiting does not make
+ * a timed pause endless.
+ */
 function changeOf({ now, note, for: forMs, wait }: PauseOptions): PauseChange {
   return { now, note, forMs, inherits: wait };
 }
@@ -159,13 +162,18 @@ function droppedEndLines(earlier: WorkGate, until: string | null): string[] {
   return [`This replaces the pause ${untilText(earlier.until)}. To set an end, add --for.`];
 }
 
-/** Warns that a ReelBolt workflow may fail, even without a job here: the workflow may be in a step on the platform. */
+/**
+ * Warns that a ReelBolt workflow may fail during the pause. That can happen even if none of its jobs runs here now,
+ * because its next job may come after a step that runs on the platform.
+ */
 async function workflowLines({ stateDir }: RunningHost): Promise<string[]> {
   const { isOtherGateway, jobs } = await readBridgeStatus(stateDir);
   return isOtherGateway || jobs.some(({ staysInPause }) => staysInPause) ? [NEXT_JOB_FAILS] : [];
 }
 
-/** Describes when each Remotion session ends. With `--now`, the list of jobs says that instead. */
+/**
+ * Describes how long each Remotion session can last in the pause. `pause --now` says that in its list of jobs instead.
+ */
 async function sessionLines({ stateDir }: RunningHost, gate: WorkGate): Promise<string[]> {
   return limitedBy(gate, await readRemoteJobs(stateDir)).map(
     (job) => `${shortId({ id: job.jobId, from: 'gateway' })}: ${describePauseLimits(job)}`,

@@ -126,7 +126,7 @@ async function unsettled(names: readonly string[], stateDir: string, socket: str
   }
   // Query the broker after reading the status, so that an old process's connection is not taken for its successor's.
   const answer = await askBroker(socket, ANSWER_WITHIN_MS, (client) => inspect(client, 'runtimes')).catch(() => null);
-  // Connections and faults come from one answer, so that a missing answer cannot mean "no fault".
+  // Take connections and faults from the same reply, so that a missing reply is not read as "ready without a fault".
   const runtimes = answer?.data.filter((runtime) => !isRegistering(runtime)) ?? [];
   const connected = runtimes.map(readExecutor);
   return up.parts
@@ -134,7 +134,7 @@ async function unsettled(names: readonly string[], stateDir: string, socket: str
     .flatMap((part) => {
       const own = runtimes.filter(({ name, runtime_id }) => (name || runtime_id) === part.executor);
       const isReady = part.executor === undefined ? answer !== null : isConnected(part, { connected });
-      // During a pause the executor does not start, so there is nothing to wait for.
+      // Wait for an executor's first start only if the host may work, because the executor does not start in a pause.
       const isQueued = awaitsFirstStart(part, { connected }) && readGate(stateDir).isOpen;
       return stateOf(part, isReady, faultOf(own), isQueued) ?? [];
     });

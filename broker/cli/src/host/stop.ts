@@ -55,7 +55,7 @@ export async function stop(options: StopOptions): Promise<number> {
   if (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)))
     printNotice(`reelhost up (process ${up.pid}) has not confirmed the stop yet; the request stays pending`);
   if (patience === 'none') signalUp(up, 'SIGTERM');
-  // `up` has written the policy of the stop, but the broker starts queued jobs until it has read that.
+  // Make the broker read the policy that `up` has written for the stop, because it starts queued jobs until then.
   else if (local !== null) await rereadGate(socket);
   if (options.json !== true) {
     if (patience === 'none') print('reelhost is stopping');
@@ -93,25 +93,27 @@ export async function stop(options: StopOptions): Promise<number> {
   return ExitCode.done;
 }
 
-/** How many local jobs the stop waits for, and how many get `stop_sec`. */
+/** Counts the local jobs that the stop waits for (`awaited`), and those that get only `stop_sec` to end (`limited`). */
 interface LocalJobs {
   readonly awaited: number;
   readonly limited: number;
-  /** How many of the awaited jobs may end early, together with an interrupted script. */
+  /** How many of the awaited jobs may be cancelled, because the stop may interrupt the script that waits for them. */
   readonly cancellable?: number;
   /** How many of the awaited jobs themselves wait for a job that cannot start now. */
   readonly stalled?: number;
   /** Those of the awaited jobs that wait for a job which the stop keeps queued. The stop interrupts them. */
   readonly held?: readonly HeldJob[];
-  /** The awaited jobs, without the cancellable ones. */
+  /** The ids of the awaited jobs, except those that `cancellable` counts. */
   readonly outerIds?: readonly string[];
   /** The notices about awaited jobs whose gateway is unavailable. */
   readonly outages?: readonly string[];
   readonly toStart?: number;
   readonly hasSteps?: boolean;
-  /** The longest `stop_sec` of the limited jobs without a `stop_signal`. Hosts of earlier releases do not report it. */
+  /**
+   * The longest `stop_sec` of the `limited` jobs that get no `stop_signal`. Hosts of earlier releases do not report it.
+   */
   readonly stopSec?: number;
-  /** How many of the limited jobs get a `stop_signal`, and their longest `stop_sec`. */
+  /** How many of the `limited` jobs get a `stop_signal`, and their longest `stop_sec`. */
   readonly saving?: { readonly jobs: number; readonly stopSec: number };
 }
 

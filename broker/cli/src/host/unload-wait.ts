@@ -28,7 +28,7 @@ export async function awaitUnload(
       line ??= new ProgressLine(leaving.join(', '), 'Ctrl-C: do not wait', ': ');
       line.show(undefined, 'unloading');
       await wait(POLL_MS);
-      // An executor that was loading may have begun a step.
+      // Wait for jobs again, because an executor that was still loading may have begun a step meanwhile.
       effect = await awaitEffect(host, remote, true);
     }
   } finally {

@@ -17,13 +17,13 @@ import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { requirePaused } from './pause-control.js';
 
 const POLL_MS = 500;
-/** This is long because a busy host may answer slowly, and without an answer we cannot say that nothing runs. */
+/** This timeout is long, because a busy broker answers slowly, and only its answer shows that nothing runs. */
 const ANSWER_WITHIN_MS = 10_000;
 
 /** The work that is still in progress. */
 export interface WorkLeft {
   readonly jobs: number;
-  /** Scripts that only wait for jobs which the pause holds. They are not among `jobs`. */
+  /** How many scripts only wait for jobs that the pause keeps queued. `jobs` does not count them. */
   readonly heldScripts: number;
   /** How many queued jobs may still start as part of a running script. */
   readonly toStart: number;
@@ -39,7 +39,7 @@ export interface WorkLeft {
  * @throws CommandError unhealthy if the jobs cannot be listed
  */
 export async function askWhatRuns(options: AskOptions): Promise<BrokerStatus> {
-  // Wait for a stuck broker only with `wait`, because `up` replaces it only after `silent_sec`.
+  // Wait for a stuck broker to be replaced only if `wait` is set, because `up` replaces it only after `silent_sec`.
   const isUnavailable = ({ code }: BrokerStatus): boolean =>
     code === 'broker_not_running' || code === 'broker_failed' || (code === 'broker_stuck' && options.wait === true);
   const broker = await askAcrossRestarts(
@@ -53,7 +53,8 @@ export async function askWhatRuns(options: AskOptions): Promise<BrokerStatus> {
   }
   if (activity === null) return broker;
   const { running } = activity;
-  // The root of an offered task's step is an op of the gateway's job.
+  // Collect the ids of the running jobs, so that their starting steps are not listed as further jobs. Include the ops
+  // of a gateway's job, because the step of an offered task names such an op as its `root`.
   const listed = new Set(
     running.flatMap((job) => [job, ...(job.from === 'gateway' ? job.ops : [])]).map(({ id }) => id),
   );
@@ -82,7 +83,7 @@ export async function workLeft(options: AskOptions): Promise<WorkLeft> {
     [id, ...runningStepIds].some((each) => !resting.has(each)),
   );
   const ids = new Set([...running.map(({ id }) => id), ...held.map(({ jobId }) => jobId)].map(withoutDashes));
-  // A job may have started between the two queries to the broker.
+  // If no job is listed, use the executors' jobs, because one may have started between the two queries to the broker.
   const unlisted = ids.size > 0 ? [] : executing.filter(({ jobId }) => !resting.has(jobId));
   const stopping = ids.size > 0 ? 0 : stoppingJobs(broker);
   const [job] = running;
@@ -104,7 +105,7 @@ export async function workLeft(options: AskOptions): Promise<WorkLeft> {
   };
 }
 
-/** What `pause` and `stop` say of the queued jobs that they do not hold. */
+/** Returns the line in which `pause` and `stop` say how many queued jobs may still start for a running script. */
 export function toStartLines(jobs: number): string[] {
   return jobs === 0 ? [] : [`${count(jobs, 'queued job')} may still start, as part of a running script`];
 }
@@ -121,7 +122,8 @@ export function outageLines(running: readonly JobEntry[]): string[] {
  * may wait for the end of the pause.
  */
 export async function leavingResidents(host: RunningHost, exempt: readonly string[]): Promise<string[]> {
-  // Query only a host with resident executors: an earlier release may refuse, which would look like a missing broker.
+  // Skip the query if the host has no resident executors. A broker of an earlier release may refuse it, which would
+  // look like a missing broker.
   if (readUpStatus(host.stateDir)?.parts.some(({ resident }) => resident) !== true) return [];
   const answer = await askAcrossRestarts(
     host,

@@ -64,8 +64,8 @@ async function cancelNamed(ids: readonly string[], options: CancelOptions): Prom
   const startedAt = Date.now();
   let jobs: JobEntry[] | undefined;
   const { ends, dependents } = await withBroker(options, async (client, { stateDir }) => {
-    // Keep the first lookup if a new broker repeats this callback, so that a job that the first call has cancelled is
-    // not reported as already ended.
+    // Look the jobs up only once, because this callback is repeated if the broker restarts. A second lookup would
+    // report the jobs that the first call has cancelled as already ended.
     jobs ??= await findJobsOrHeld(client, ids, stateDir);
     // Cancel waiting jobs and dependents first, or they would start in a freed slot, or fail with their dependency.
     const rank = ({ state }: JobEntry): number => Number(state !== 'waiting');
@@ -107,7 +107,7 @@ async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise
       const before = ends.size;
       let foreign = 0;
       for (const state of states) foreign += await cancelState(state, until);
-      // Repeat until nothing changes, because a job may have gone from running to waiting between the two lists.
+      // Repeat until nothing changes, because a running job may have become a waiting one after those were listed.
       if (states.length === 1 || ends.size === before) return { foreign, dependents: await finish(client, startedAt) };
     }
   });
@@ -144,7 +144,7 @@ function printCancelled({ id, stopped, handedBack, failedRun }: Cancelled, isOne
 
 /** Removes abandoned work folders. @returns how many jobs have failed with a dependency since the command began */
 async function finish(client: BrokerClient, since: number): Promise<number> {
-  // A killed executor may have left the unfinished output of a local run.
+  // Sweep the work folders, in which a killed executor may have left the unfinished output of a job of `run`.
   const stateDir = stateDirOf(client.terms);
   if (stateDir !== undefined) await sweepWorkFolders(stateDir);
   const { jobs } = await readHistory(client, { limit: Number.POSITIVE_INFINITY, since, failed: true });
@@ -183,14 +183,15 @@ async function cancelJob(
     const cancelOptions = ifWaiting ? { ifWaiting } : { waitMs: CANCEL_WITHIN_MS };
     const replies = await Promise.all(live.map((op) => client.cancel(op.id, cancelOptions)));
     const stopped = replies.every((reply) => reply.stopped !== false);
-    // The first reply was lost and the job has been retried since, so its kept files belong to the new run.
+    // A reply shows another state than `cancelled` if the cancel was repeated after a lost reply, and the job was
+    // retried in between. Keep the job's files then, because they belong to the new run.
     if (replies.some((reply) => reply.job !== undefined && reply.job.state !== 'cancelled'))
       return { id: job.id, stopped, text: `${shortId(job)} was cancelled, and has been retried since` };
     const steps = await stepsWithChunks(client, job, stateDir);
     for (const { id, task, state } of [job, ...steps]) {
       if (task !== LOCAL_RUN_TASK || state === 'done') continue;
-      // Probe the disk first only for a running job, whose disk answers unless it hangs. A waiting job's disk may just
-      // need time to spin up.
+      // Check that the chunks' disk answers before removing them, but only for a running job, whose disk is awake. A
+      // waiting job's disk may fail that check just because it needs time to spin up.
       if (stopped && (state !== 'running' || (await hasReachableChunks(stateDir, id))))
         await removeChunks(stateDir, id);
       await clearFleetOf(client, stateDir, id);

@@ -35,7 +35,8 @@ export async function handBack(jobId: string, stateDir: string): Promise<HandBac
     if (!held.some((each) => each.jobId === jobId && each.epoch === epoch)) return job;
     // Write the request at each poll, because another command may have replaced the file meanwhile.
     if (!writeRequest(stateDir, job, held)) return 'unwritten';
-    // The next bridge reads the request at its start. If none starts, the lease expires, which has the same effect.
+    // A bridge that is down reads the request when it restarts. If it does not restart, the job's lease expires, which
+    // has the same effect.
     if (!alive) return job;
   }
   return 'ignored';

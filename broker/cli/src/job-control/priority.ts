@@ -65,7 +65,7 @@ function readOperands(words: readonly string[]): { priority: number; ids: readon
 
 /** Sets a job's priority. @returns the reason if the job keeps its old priority */
 async function change(client: BrokerClient, job: JobEntry, priority: number): Promise<string | undefined> {
-  // The priority that its sender gave it orders only the gateway's queue.
+  // Refuse a gateway's job, because its priority applies only in the gateway's queue, and not on this host.
   if (job.from === 'gateway')
     return "it is a gateway's job; to start it sooner, lower the local jobs: reelhost priority -1 ID";
   if (!isLocal(job)) return 'the server or program that sent it decides';

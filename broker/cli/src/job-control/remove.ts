@@ -74,11 +74,11 @@ export async function remove(ids: readonly string[], options: RemoveOptions): Pr
 }
 
 function isFromCli(view: JobView | undefined): boolean {
-  // A job that is already gone counts as the CLI's, because removing it again is harmless.
+  // Treat a job that is already gone as submitted by the CLI, because removing it again is harmless.
   if (view === undefined) return true;
   // A broker of 0.4.0 does not record the submitter.
   const submitter = view.submitter ?? assumedSubmitter(view.id, view.task, view.cwd ?? null);
-  // Any other submitter may still fetch a result.
+  // Accept only the CLI's own jobs, because any other submitter may still want to fetch the result.
   return OWN_SUBMITTERS.includes(submitter) && view.foreign !== 'submitted';
 }
 
@@ -113,8 +113,9 @@ async function removeAll(
         refusals.set(job.id, error.message.replace(/\b([0-9a-f]{8})[0-9a-f]{24}\b/, '$1'));
     }
   };
-  // A dependent must go before its dependency, and the broker takes requests in order. A job needs another round if its
-  // dependent had several pages of steps to read first, or depends on one of its steps.
+  // Remove dependents before their dependencies; the broker handles requests in the order sent. The loop repeats
+  // refused removals, because a dependent's request is late if it had several pages of steps to read, and because this
+  // order does not cover a job that depends on another job's step.
   let round = inDependencyOrder(jobs.toReversed(), views).reverse();
   while (round.length > 0) {
     const before = removed.size;

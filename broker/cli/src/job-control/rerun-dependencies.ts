@@ -26,7 +26,8 @@ export async function dependenciesOf(
   const old = after.filter((id) => !together.has(id));
   const isComplete = !(await inBatches(old, isKept)).includes(false);
   if (isComplete) return { after, isComplete, notes: old.length === 0 ? [] : [noteOnOld(job, old)] };
-  // The broker removes a dependency only after this job has succeeded, so the rerun need not wait for the old ones.
+  // A dependency has been removed, which the broker allows only after this job has succeeded. So the new job waits only
+  // for the dependencies that are rerun with it, except in the two cases that are refused here.
   if (job.ops[0]?.skipped === true)
     throw usage('it was skipped because of a dependency that is no longer kept, and would now run unconditionally');
   if (runIf === 'failure')

@@ -25,7 +25,7 @@ export async function repeatTask(client: BrokerClient, job: JobView, hasChanges:
       ExitCode.usage,
       `${why}; use "reelhost retry" if it failed, or else "reelhost submit ${shellWord(job.task)}"`,
     );
-  // A program may have sent secrets, which the broker does not keep.
+  // Refuse a job that the owner's CLI did not submit. It may have come with secrets, which the broker does not keep.
   if (!OWN_SUBMITTERS.includes(job.submitter ?? '') || job.foreign !== undefined)
     throw refusal('it comes from a program, another user or an earlier release');
   if (hasChanges) throw refusal('--env and --stdin change only a queued command');

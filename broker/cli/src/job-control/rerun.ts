@@ -158,7 +158,8 @@ async function planRerun(
       timeoutMs: flags.timeout === undefined ? view.timeout_ms : timeoutOf(client, flags.timeout),
       ...(after.length > 0 && { after, runIf: view.run_if as EnqueueRequest['runIf'] }),
     };
-    // Check an incomplete list of dependencies as empty, because it would give `{after.…}` another job's value.
+    // If a dependency has been removed, validate the request as if it had none. With a shortened list, an `{after.…}`
+    // placeholder could get the value of the wrong job.
     await requireDemands(
       client,
       { ...request, after: isComplete ? after : [] },
@@ -215,9 +216,10 @@ function orderOf(stateDir: string, id: string, command: OrderedCommand, flags: R
 }
 
 /**
- * Rebuilds the `--env` of a command that has succeeded, without the `replaced` names. A script may read any inherited
- * variable, so one that this shell lacks is an error, unless it only describes the terminal or the login, or
- * `--allow-missing-env` is given. Neither exception applies to a variable that the command line reads.
+ * Rebuilds the `--env` flags of a command that has succeeded, except for the names in `replaced`. It is an error if
+ * this shell lacks a variable that the job inherited, because a script may read any of them. That error is waived by
+ * `--allow-missing-env` and for variables that only describe the terminal or the login, but never for a variable that
+ * the command line refers to.
  */
 function restoredFlags(
   argv: readonly string[],

@@ -34,8 +34,8 @@ export async function retryAsOwner(client: BrokerClient, id: string): ReturnType
 }
 
 /**
- * Gives this shell's `pass_env` values to the jobs that carry their own, because a wrong API key is a common reason to
- * retry. For other jobs it warns if the values differ.
+ * Updates the `pass_env` values that are stored with a job from this shell, because a wrong API key is a common reason
+ * to retry. If a job takes its values from the host instead, this warns when the shell's values differ.
  */
 export async function renewValues(client: BrokerClient, jobs: readonly JobEntry[]): Promise<void> {
   const stateDir = requireStateDir(client);

@@ -140,7 +140,8 @@ export async function retryAll(
       for (const id of reply.revived) revived.add(id);
     } catch (error) {
       if (!(error instanceof BrokerError && ['retry_rejected', 'not_found'].includes(error.code))) throw error;
-      // The job was already revived with its dependency. A broker of 0.2.0 lists only 1,024 revived jobs.
+      // Ignore this refusal, because retrying the job's dependency has already revived the job. `revived` may lack it,
+      // because a broker of 0.2.0 lists at most 1,024 revived jobs.
       if (error.details.reason === 'not_failed' && hasFailedWithDependency(job)) return;
       if (error.details.reason === 'dependency_failed') blocked.add(job);
       const hint = job.state === 'done' && isCommandTask(job.task) ? `; use: reelhost rerun ${shortId(job)}` : '';
@@ -154,7 +155,7 @@ export async function retryAll(
     retryOne,
   );
   await inBatches(ordered.filter(hasFailedWithDependency), retryOne);
-  // Retry the blocked jobs, because one may depend on a job that only the second batch above has retried.
+  // Try again the jobs that were refused for a failed dependency, because that may have been retried since.
   for (let before = 0; retried.size > before; ) {
     const again = ordered.filter((job) => blocked.has(job));
     before = retried.size;

@@ -51,7 +51,7 @@ export async function firstFailure(
 ): Promise<{ readonly id: string; readonly details: JobDetails }> {
   const { type, details: facts } = details.error ?? {};
   const parentId = type === 'dependency_failed' ? textOf(fieldsOf(facts)['job_id']) : null;
-  // An executor can report any error, so only a real dependency counts.
+  // Follow the id only if the job really depends on it, because an executor can report any error type and details.
   const parent = parentId !== null && details.after.includes(parentId) && (await readDetails(client, parentId));
   return parent ? firstFailure(client, parentId, parent) : { id, details };
 }

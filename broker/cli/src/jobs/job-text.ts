@@ -15,7 +15,7 @@ import { type Colors, lineWidth, widthOf } from '../terminal/terminal.js';
 import { withShortIds } from '../terminal/wait-reasons.js';
 
 const FOR_HOST: Waiting = { reason: 'no_host', message: 'a host to run', until: null };
-/** The wait of a job that was running when its host ended. Only the next host decides whether it runs again. */
+/** What a job waits for if it was running when its host ended. The next host to start decides whether it runs again. */
 const INTERRUPTED: Waiting = { ...FOR_HOST, message: 'a host; it was interrupted' };
 
 /** The line below jobs that wait for a host. */

@@ -18,7 +18,10 @@ import { count } from '../terminal/amounts.js';
 import { withShortIds } from '../terminal/wait-reasons.js';
 import { withoutHost } from './job-text.js';
 
-/** About this many jobs are read from each of the broker's lists, so that a long history does not slow the command. */
+/**
+ * Reading one of the broker's lists stops after about this many matching jobs, to keep the command fast. Jobs that do
+ * not match `--find` do not count, so a search may read the whole history.
+ */
 const MAX_READ = 2_000;
 
 export interface Totals {
@@ -49,7 +52,7 @@ export async function readTotals(client: Broker, filter: JobFilter, hostRuns: bo
         }
         read += named.length;
         for (const job of named) if (wholeOf(job) === undefined) views.set(job.id, job);
-        // Finished jobs are sorted by their end, so later pages are older than `since` too.
+        // Stop at a page that reaches back before `since`, because finished jobs are listed by their end, newest first.
         if ((page.at(-1)?.completed_at ?? since) < since) break;
       }
     }

@@ -1,4 +1,6 @@
-/** Collects the warnings below a list of jobs, for a user who has not waited for a batch. */
+/**
+ * Collects the warnings that are printed below a list of jobs. A user who did not wait for the jobs sees them there.
+ */
 import type { BrokerClient } from '@reelhost/sdk';
 import type { JobEntry } from '../client/jobs/history.js';
 import { isLocal } from '../client/jobs/job-filter.js';
@@ -8,8 +10,9 @@ import { plain } from '../terminal/terminal.js';
 import { restartAdvice } from '../terminal/wait-reasons.js';
 
 /**
- * @param counted the jobs of the totals. Those that were done since the oldest listed job was submitted are checked
- * too, because a truncated list may show only the waiting end of a batch.
+ * Returns warnings about the executors of finished jobs, and advice about waiting jobs.
+ * @param counted the jobs that the summary counts. Those that have succeeded since the oldest listed job was submitted
+ *   are checked too, because a truncated list may show only the jobs of a batch that still wait.
  */
 export async function listWarnings(
   client: Pick<BrokerClient, 'terms' | 'inspect'>,

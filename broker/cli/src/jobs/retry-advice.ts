@@ -7,7 +7,7 @@ import type { IdFormat } from '../client/jobs/job-ids.js';
 import { fieldsOf, textOf } from '../core/json-fields.js';
 import type { JobDetails } from './job-details.js';
 
-/** The validator's rules that depend on files or on the host. All others refuse the same command again. */
+/** Matches the ffmpeg validator's rules whose result depends on files or on the host, so that a retry may pass them. */
 const CHANGEABLE_RULES =
   /^(?:(?:content|list)\.|path\.(?:kind|symlink|special|hardlink)$|pattern\.folder$|gpu\.(?:off|missing)$|argv\.time$)/;
 

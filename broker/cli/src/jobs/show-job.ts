@@ -38,7 +38,7 @@ import { noHostText, paint, stateText, stepText, tookText, withoutHost, withResu
 import { retryAdvice, stepAdvice } from './retry-advice.js';
 import { stepLines, unsuccessfulStepNotes } from './step-table.js';
 
-/** These two limits apply without `--log`. */
+/** Without `--log`, these two constants limit the log lines and the length of a value that are shown. */
 const LOG_LINES_SHOWN = 20;
 const VALUE_CHARS_SHOWN = 1_000;
 const ORIGINS = { gateway: ', for the gateway', bencher: ', for Bencher', local: '' };
@@ -205,7 +205,7 @@ function printHead(job: JobEntry, place: string | undefined, colors: Colors, for
   if (place !== undefined) print(cut(place, TITLE_CHARS));
   print(`submitted ${formatMoment(new Date(job.createdAt))}${began ?? ''}`);
   const step = stepText(job, formatId);
-  // Show the step in place of a script's own progress or failure, which mostly repeats a step's last line.
+  // If a step is shown, omit the script's own progress or failure, which mostly repeats that step's last line.
   const course = step !== undefined && job.state !== 'waiting' ? '' : state.slice(job.state.length);
   print(`${paint(job.state, colors)(job.state)}${course}`);
   if (step !== undefined) print(step.replace(/\s+/g, ' '));

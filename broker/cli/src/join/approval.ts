@@ -74,8 +74,8 @@ async function awaitApproval(applicant: Applicant, grant: Grant): Promise<Approv
   if (decision.kind === 'failed') throw undecided(`the code has expired, and ${decision.why}`, ExitCode.notPaired);
   if (decision.kind === 'refused')
     throw new CommandError(ExitCode.notPaired, `${decision.why}; this host is not paired`);
-  // Remove the record only if it still has this request. If another `join` has received the approval, the platform
-  // reports an expiry to this one.
+  // Remove the record only if it still holds this request. A concurrent `join` may have received and stored the
+  // approval, in which case the platform tells this process that the request has expired.
   const isStored = readRecords(applicant.config).some((record) => record.grant?.deviceCode === grant.deviceCode);
   if (isStored) removeRecord(applicant.config, platform.url.origin);
   const why = decision.kind === 'denied' ? 'the request was denied in the dashboard' : 'the code has expired';

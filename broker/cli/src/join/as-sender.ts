@@ -20,7 +20,7 @@ import { findAuthority, refusal } from './pair.js';
 const text = z.string().min(1).max(1_000);
 const Invited = z.object({ senderId: z.string().regex(SENDER_ID) });
 const Paired = Invited.extend({ name: text, orgId: text });
-/** These errors are final. Sending the same code as a runner would only use up another try. */
+/** After these errors, `join` does not try the code as a runner's code, which would only use up another attempt. */
 const FINAL = z.object({
   error: z.enum(['unknown_code', 'code_expired', 'sender_revoked', 'too_many_tries', 'database_unavailable']),
 });
@@ -51,8 +51,8 @@ export async function senderInvitation(
     const senderId = status === 200 ? Invited.safeParse(said).data?.senderId : undefined;
     return senderId === undefined ? undefined : { code, senderId, ca };
   } catch (cause) {
-    // The code may be a runner's, so also report a configuration problem, which needs no gateway and has its own exit
-    // code.
+    // It is still unknown whether the code invites a runner. So also report a configuration that a runner could not
+    // use, because that check needs no gateway and has its own exit code.
     await knownRunner(request).catch((problem: unknown) => {
       if (!(problem instanceof CommandError)) throw problem;
       const message = `${(cause as Error).message}\nIf the code invites a runner, also: ${problem.message}`;
@@ -64,7 +64,7 @@ export async function senderInvitation(
 
 async function knownAuthority({ caFile, places, url, replace }: JoinRequest): Promise<string | undefined> {
   if (caFile !== undefined) return caFile;
-  // Ignore errors, because a configuration that needs this token is not valid yet.
+  // Ignore errors, because a configuration that names the sender's token file is invalid until `join` has written it.
   const bridge = replace ? undefined : await configuredBridge(places).catch(() => undefined);
   const isSame = bridge?.gateway !== undefined && new URL(bridge.gateway).origin.replace(/^ws/, 'http') === url.origin;
   return (isSame ? bridge.ca_file : undefined) ?? storedCredential(places.config, url.origin).caFile;

@@ -15,7 +15,7 @@ import { count } from '../terminal/amounts.js';
 import { printNotice } from '../terminal/terminal.js';
 
 const POLL_MS = 100;
-/** How long the pause outlasts the wait if the command is killed. */
+/** The pause of `leave` ends this long after the drain's deadline, so that a killed `leave` leaves no endless pause. */
 const PAUSE_MARGIN_MS = 30_000;
 
 /**
@@ -38,7 +38,7 @@ export async function whileDrained<T>(stateDir: string, limitSec: number, work: 
       const relayed = model?.active ?? 0;
       if (!alive || stuck || (paused && jobs.length + relayed === 0)) break;
       const running = jobs.filter(({ ending }) => !ending).length;
-      // Write the deadline at each poll, because a new pause by the owner replaces the file.
+      // Write the deadline to the pause file at each poll, because a new pause by the owner replaces that file.
       if (running > 0 && readGate(stateDir).holdsRunning) writeLeavesBy(stateDir, new Date(deadline).toISOString());
       if (isAnnounced || running + relayed === 0) continue;
       const left = running > 0 ? count(running, 'job') : count(relayed, 'model request');

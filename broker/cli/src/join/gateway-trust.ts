@@ -21,7 +21,8 @@ export function trustOf(platform: URL, gatewayUrl: string): GatewayTrust {
     return { kind: 'unusable', why: 'a gateway without a valid wss:// address' };
   }
   const isLocal = isLoopback(platform.hostname) && isLoopback(url.hostname);
-  // ws:// needs `insecure_dev`, which opens loopback to transfers and makes the sandbox optional.
+  // Refuse ws:// unless platform and gateway are both on loopback. It needs `insecure_dev`, which lets transfers reach
+  // loopback addresses and makes the sandbox optional.
   if (url.protocol === 'ws:' && !isLocal) return { kind: 'unusable', why: `the unencrypted gateway ${url.origin}` };
   const [domain, name] = [hostNameOf(platform), hostNameOf(url)];
   const isBelow = isIP(domain) === 0 && domain.includes('.') && name.endsWith(`.${domain}`);

@@ -139,7 +139,7 @@ async function start({ places, say }: JoinRequest, { platform }: Joined, isChang
   }
   const host = await runningUp({ stateDir });
   if (!isChanged && troubles.some(({ code }) => code === 'bridge_revoked')) {
-    // A reload would find no change, and a revoked bridge waits minutes before it dials again.
+    // Restart the bridge, because a revoked one waits minutes before it reconnects, and a reload would change nothing.
     await askUp(stateDir, host.up, { type: 'restart', name: 'bridge', patience: patienceOf({}) });
     say('The host is already running, and reconnects now.');
   } else if (platform !== null && running.config === file) {

@@ -42,7 +42,8 @@ interface Left {
 export async function leave(options: LeaveOptions): Promise<number> {
   const places = hostPaths(options);
   const config = existsSync(places.config) ? await readConfig(places) : undefined;
-  // End an unfinished pairing first, because `join` advises `leave` for it, even if the file names another gateway.
+  // End an unfinished pairing first, even if the configuration names another gateway, because `join` tells the user to
+  // run `leave` for it.
   const [record] = readRecords(places.config);
   let left = record && (await leaveUnfinished(record, options));
   if (config?.bridge !== undefined) {
@@ -66,7 +67,8 @@ async function leaveUnfinished(record: PairingRecord, options: LeaveOptions): Pr
   const { platform, keyFile, caFile, grant } = record;
   let { approval } = record;
   const polled = grant && (await pollPairing(platformOf(record, options), grant));
-  // Any answer that the protocol does not define may be a proxy's, and leaves the decision unknown.
+  // `why` is set if the poll failed, was rate-limited, or got an unexpected reply, perhaps from a proxy. The request
+  // may have been approved nevertheless, so continue only with `--force`.
   if (polled !== undefined && 'why' in polled && polled.why !== undefined)
     failUnlessForced(new CommandError(ExitCode.gatewayUnreachable, polled.why), options);
   if (polled?.kind === 'approved') {

@@ -44,7 +44,7 @@ export type Approval = z.infer<typeof Approval>;
 export type Polled =
   | { readonly kind: 'approved'; readonly approval: Approval }
   | { readonly kind: 'pending' }
-  /** `why` is set for a rate limit, which says nothing about the request. */
+  /** `why` is set for HTTP 429, a rate limit that does not reveal whether the pairing request has been decided. */
   | { readonly kind: 'slowDown'; readonly why?: string }
   | { readonly kind: 'denied' | 'expired' }
   | { readonly kind: 'failed' | 'refused'; readonly why: string };
@@ -73,7 +73,7 @@ const Refusal = z.object({ error: z.string().regex(/^[\w ]{1,60}$/) });
 /** Opens a request. @returns `paired` if a device has this key already @throws CommandError that says what to do */
 export async function startPairing(platform: Platform, key: DevicePublicKey, name: string): Promise<Grant | 'paired'> {
   const arch = process.arch === 'x64' ? 'amd64' : process.arch;
-  // The platform refuses base64url.
+  // Convert the key to standard base64, because the platform refuses base64url.
   const publicKey = Buffer.from(key.publicKey, 'base64url').toString('base64');
   const body = { publicKey, name, os: process.platform, arch, version: `reelhost ${version}` };
   const reply = await call(platform, 'POST', '/api/v1/runners/pair/start', { body }).catch((cause: Error) => {
@@ -170,8 +170,9 @@ export async function pollPairing(platform: Platform, { deviceCode }: Grant): Pr
 }
 
 /**
- * Brings a stored approval up to date. The token route is the only one that repeats the gateway's address; its token is
- * discarded. @returns undefined if the device was removed; the same approval if the platform does not say
+ * Updates the gateway's address in a stored approval. It requests a token and discards it, because no other route of
+ * the platform returns that address again.
+ * @returns undefined if the device was removed, and the unchanged approval if the platform gives no address
  */
 export async function refreshApproval(
   platform: Platform,
@@ -205,7 +206,7 @@ export async function removeDevice(platform: Platform, keyFile: string, deviceId
   if (reply.status >= 200 && reply.status < 300) return 'removed';
   if (reply.status === 404 || reply.status === 405) return 'not_supported';
   if (reply.status !== 401) throw new CommandError(ExitCode.tryAgain, `${host} answered ${describe(reply)}`);
-  // The platform gives a removed device and a wrong clock the same answer.
+  // The platform answers 401 both for a removed device and for a wrong clock, so compare the clocks to tell which.
   const skewMs = Math.abs(Date.parse(reply.date ?? '') - Date.parse(ts));
   if (!(skewMs >= MAX_SKEW_MS)) return 'already_removed';
   const what = `the clock of this host is off by ${formatDuration(skewMs)}`;

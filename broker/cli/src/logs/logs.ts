@@ -22,7 +22,7 @@ import { partFilter } from './part-log.js';
 
 /** The default number of lines shown. */
 const SHOWN = 200;
-/** How often to ask whether a job has ended. It is also the time that its last lines get to arrive. */
+/** How often to ask whether a job has ended. After its end, the command waits this long for its last log lines. */
 const POLL_MS = 500;
 /** Without a host the polls are less frequent, because each one starts a temporary broker. */
 const JOURNAL_POLL_MS = 5_000;

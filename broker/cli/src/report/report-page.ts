@@ -28,8 +28,9 @@ export function runsOf({ ops }: JobEntry): Stretch[] {
 }
 
 /**
- * Returns the period in which an op ran. A running op ends now. An op that waits for a retry has no period, although it
- * keeps its old start time. Suspended time is subtracted at the end, because the journal has only its sum.
+ * Returns the period in which an op ran, up to now if it still runs. An op that waits for a retry has no period,
+ * although it keeps its old start time. The period's end is moved back by the time that the op was suspended, because
+ * the journal records only how long that was, and not when.
  */
 function runOf({ state, startedAt, endedAt, suspendedMs = 0 }: OpEntry): Stretch | undefined {
   if (startedAt === null || state === 'waiting') return undefined;

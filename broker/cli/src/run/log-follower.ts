@@ -24,12 +24,12 @@ export class LogFollower {
     if (lastLines !== undefined && existsSync(path)) this.#bytes = startOfLastLines(path, lastLines);
   }
 
-  /** Shows the rest and removes the file. @returns whether there was a log */
+  /** Prints the rest of the log, and removes its file. @returns whether there was a log */
   finish(): Promise<boolean> {
     return this.drain().finally(() => rmSync(this.path, { force: true }));
   }
 
-  /** Shows the rest and keeps the file. @returns whether there was a log */
+  /** Prints the rest of the log, and keeps its file. @returns whether there was a log */
   async drain(): Promise<boolean> {
     clearInterval(this.#timer);
     await this.#copying;
@@ -73,7 +73,10 @@ function startOfLastLines(path: string, count: number): number {
   }
 }
 
-/** Drops the status lines that ffmpeg redraws, which the progress line replaces, and control characters from tags. */
+/**
+ * Drops the status lines that ffmpeg redraws, because `run` has its own progress line. It also drops control
+ * characters, which a file's metadata may contain.
+ */
 function forTerminal(text: string): string {
   const lines = text.replaceAll('\r\n', '\n').replaceAll('\t', '    ').split('\n');
   return lines.map((line) => printable(line.slice(line.lastIndexOf('\r') + 1))).join('\n');

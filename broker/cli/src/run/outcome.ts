@@ -38,7 +38,7 @@ export function hadLog(outcome: JobOutcome, { preset }: { preset?: unknown }): b
 /** The result of the ffmpeg executor. */
 interface RunResult {
   readonly outputs?: readonly { readonly path: string; readonly bytes: number }[];
-  /** The number and total size of the outputs that exceed the limit of the list. */
+  /** The number and total size of the outputs that did not fit into `outputs`. */
   readonly omittedOutputs?: { readonly count: number; readonly bytes: number };
   readonly durationMs?: number;
   /** What the encode has dropped or converted. */
@@ -84,7 +84,7 @@ export function printOutcome(
   if (outcome.state === 'completed') {
     const result = fieldsOf(outcome.result);
     if (result['skipped'] === true) return printNotice(`${jobId.slice(0, 8)} is skipped; no output was written`);
-    // At a low log level ffmpeg has shown only its errors, so omit the notice that points to them.
+    // At a quiet log level ffmpeg has printed nothing but its errors, so omit the notice that tells the user of them.
     const notices = noticesOf(result)
       .filter(({ code }) => code !== 'ffmpeg_errors' || summary !== 'none')
       .filter(({ code }) => (code !== 'one_piece' && code !== 'started_over') || !isLogShown);

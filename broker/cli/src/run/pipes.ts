@@ -51,7 +51,7 @@ export function refuseLostStreams(
   for (const { name, isInput, format } of operandsOf(argv)) {
     if (DESCRIPTOR.test(name) && (isStep || !(isInput && format === 'concat' && name.startsWith('/'))))
       refuse(`a job cannot use ${name} of your shell; name a file, or use "-" with a pipe`);
-    // Reject the redirected file, because ffmpeg would have to seek in it to complete the header.
+    // Refuse this output if it is redirected to a file, because ffmpeg would have to seek in it to complete the header.
     if (!isInput && format !== undefined && /^(?:\/dev\/stdout|fd:)$/.test(name) && fileBehind('/dev/stdout'))
       refuse(`${name} is redirected to a file; name that file, or use "-"`);
   }
@@ -74,7 +74,8 @@ export async function savePipedLists(argv: readonly string[], stateDir: string, 
 export async function openPipes(argv: readonly string[], stateDir: string, brokerSocket: string): Promise<Pipes> {
   const uses = streamsOf(argv);
   if (!uses.stdin && !uses.stdout) return { order: undefined, drained: async () => true, close: () => undefined };
-  // The temporary folder is the last choice, because a host that runs as a service may have a private one.
+  // Use the system's temporary folder only if no other path is short enough, because a host that runs as a service may
+  // see a different temporary folder.
   const fits = (path: string): boolean => Buffer.byteLength(path) <= MAX_SOCKET_FOLDER_BYTES;
   const folder = mkdtempSync(join([openOrders(stateDir), dirname(brokerSocket)].find(fits) ?? tmpdir(), 'pipes-'));
   const closers = [(): unknown => rmSync(folder, { recursive: true, force: true })];
@@ -88,7 +89,7 @@ export async function openPipes(argv: readonly string[], stateDir: string, broke
       server.close();
       clearTimeout(waiting);
       closers.push(() => socket.destroy());
-      // ffmpeg may end before its input does.
+      // Ignore socket errors, because ffmpeg may exit before it has read all of its input.
       use(socket.on('error', () => undefined));
     });
     closers.push(() => server.close());
@@ -111,7 +112,7 @@ export async function openPipes(argv: readonly string[], stateDir: string, broke
     ...(uses.stdout && { stdout: await listen('out', receive) }),
   };
   const drained = async (): Promise<boolean> => {
-    // The connection of a short job may arrive in the same turn as its outcome.
+    // Wait one turn of the event loop, because a short job's connection may arrive together with its outcome.
     await nextTurn();
     await received;
     await new Promise((resolve) => process.stdout.write('', resolve));

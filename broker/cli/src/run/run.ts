@@ -89,7 +89,8 @@ export async function run(words: readonly string[], options: RunOptions): Promis
     const advice = 'name it with -i, or use a preset: reelhost run --preset web-1080p in.mov';
     throw new CommandError(ExitCode.usage, `ffmpeg would write to ${unread} and not read it; ${advice}`);
   }
-  // An earlier job may still have to make the input, and a replayed step no longer needs it.
+  // Do not check the input with `--after`, because an earlier job may still create it, or with `--step`, because a
+  // replayed step does not need it.
   const missing = (options.after ?? options.step) === undefined ? missingInput(own) : undefined;
   if (missing !== undefined) {
     const where = isAbsolute(missing) ? '' : ` in ${process.cwd()}`;
@@ -112,7 +113,8 @@ export async function run(words: readonly string[], options: RunOptions): Promis
   const unchecked = options.unchecked === true;
   const allowDamaged = preset === undefined ? options.allowDamaged : undefined;
   const command = { argv, cwd: process.cwd(), unchecked, preset, allowDamaged, ffmpeg, ...distribution };
-  // Validate here only with `--detach` or `--after`. Any other run reports the executor's refusal, as a failed job.
+  // Validate the command here only with `--detach` or `--after`. Otherwise the executor validates it, and a refusal is
+  // reported as a failed job.
   const isDeferred = options.detach === true || options.after !== undefined;
   const refusal = isDeferred ? await refusalOf(command) : undefined;
   if (refusal === undefined) return runJob(command, options);
@@ -185,7 +187,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
       confinement = await reportConfinement(client, command, confinement);
     }
     const { outcome, isCancelled } = ended;
-    // Clean up here, because a job that was cancelled while waiting for its next start has no handler to do so.
+    // Remove the chunks here, because no executor cleans up after a job that was cancelled while it waited to restart.
     if (isCancelled && outcome.state === 'cancelled') {
       if (await hasReachableChunks(stateDir, id)) await removeChunks(stateDir, id);
       await clearFleetOf(client, stateDir, id);
@@ -195,7 +197,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
         ExitCode.unhealthy,
         'the running host is too old to pass standard output; run "reelhost stop" and try again',
       );
-    // A replay shows the log again, because a script may read measurements from it.
+    // Keep a step's log file, so that a replay can print it again for a script that reads measurements from it.
     const isLogShown = await (isNested ? log.drain() : log.finish());
     line.clear();
     // A replayed step's log may be gone, because old logs are removed together with their orders.
@@ -296,7 +298,8 @@ async function follow(
 ): Promise<Ended | undefined> {
   const { lost, end } = untilLost(client);
   const ended = Promise.race([job.outcome, lost]).finally(end);
-  // A job with pipes cannot continue without this process, and ffmpeg would take a killed writer for the input's end.
+  // Cancel a job with pipes even when the system is shutting down. The job cannot continue without this process,
+  // and ffmpeg would take the closed pipe for the normal end of its input.
   const interrupt = interruptSignal({ until: ended, abortsAtShutdown: pipes.order !== undefined });
   line?.show(undefined, undefined);
   const show = ({ stage, percent, detail, ...fields }: ProgressReport): void =>

@@ -41,7 +41,8 @@ export interface Command extends Distribution {
 }
 
 /**
- * Writes the order and enqueues the job. Repeating an id makes no second job, and a step may get an earlier job.
+ * Writes the order and enqueues the job. Submitting the same id twice makes only one job. For a step, the broker may
+ * return the job of an earlier run of that step.
  * @throws CommandError, BrokerError
  */
 export async function submit(

@@ -108,7 +108,7 @@ function scheduledCommand(
   const order = { ...commandOrder(argv, env, flags), stdin: undefined };
   const declare = async (declaration: Declaration, before: ScheduleEntry | undefined): Promise<void> => {
     const client = await openHost();
-    // An earlier broker would accept the schedule, and fail each of its jobs.
+    // Refuse a broker before 0.4.0, which would accept the schedule and then fail each of its jobs.
     if (isOlderThan(client.terms.brokerVersion, '0.4')) throw olderHostError('scheduled commands');
     const orderId = SCHEDULE_ORDER_PREFIX + randomBytes(16).toString('hex');
     const request = { ...declaration, task: await serveCommands(client, flags), args: raw(scheduleOrderArgs(orderId)) };
@@ -120,8 +120,8 @@ function scheduledCommand(
 }
 
 /**
- * Returns the options that keep a schedule's times when the same command is declared again. Otherwise the broker would
- * treat the new order as a new schedule, whose interval fires at once.
+ * Returns the options that keep a schedule's times when the same command is declared again. Each declaration stores a
+ * new order, so without them the broker would see a new schedule, and an interval schedule would fire at once.
  */
 function keptTimes(
   client: BrokerClient,
@@ -132,6 +132,6 @@ function keptTimes(
   const { command, cwd, everyMs, nextAt } = withCommand(before, requireStateDir(client));
   if (command !== commandLine(argv) || cwd !== process.cwd()) return {};
   if (!isOlderThan(client.terms.brokerVersion, '0.7')) return { keepTimes: true };
-  // An earlier broker accepts only a start time, which has the same effect unless the clock is wrong.
+  // A broker before 0.7.0 lacks `keepTimes`. A start time has the same effect, unless the clock is wrong.
   return everyMs === declaration.everyMs && nextAt !== null ? { startAt: Date.parse(nextAt) } : {};
 }

@@ -121,8 +121,8 @@ export async function addSchedule(
 }
 
 /**
- * Prints a note if an earlier job holds the schedule up. A schedule is identified by its name, even after a removal, so
- * `--overlap` counts that job.
+ * Prints a note if a new schedule is held up by an unfinished job of an earlier schedule with the same name.
+ * `--overlap` counts that job even if the earlier schedule was removed.
  */
 function printEarlierJobNotice({ id, lastAt, lastJobId, overlap }: ScheduleEntry, lastJob: LastJob | null): void {
   if (lastAt !== null || lastJobId === null || overlap === 'allow' || lastJob?.endedAt !== null) return;

@@ -68,7 +68,7 @@ export function managerOf(mode: 'system' | 'user'): Manager {
 export async function stopService({ name, file, stop, isRunning }: Manager): Promise<void> {
   for (const command of stop) {
     await runProgram(command).catch(async (error: Error) => {
-      // `bootout` fails for a job that is not loaded, and with EINPROGRESS (36) for one that stops slowly.
+      // Ignore two failures of launchd's `bootout`: the job is not loaded, or it is still stopping (EINPROGRESS, 36).
       if (name === 'systemd' || (!error.message.includes('failed: 36:') && (await succeeds(isRunning)))) throw error;
     });
   }

@@ -35,7 +35,9 @@ const POLL_MS = 250;
 /** The time that `up` itself gets for an orderly stop, in addition to that of its components. */
 const STOP_MARGIN_MS = 10_000;
 
-/** Variables that the service manager sets itself, or that end with the session. */
+/**
+ * Variables that are not copied to the service, because its manager sets them or they are valid only for this login.
+ */
 const OF_THE_SESSION = ['HOME', 'USER', 'TMPDIR', 'XDG_RUNTIME_DIR'];
 /** Variables that decide where the host keeps its files. */
 const PATH_VARIABLES = ['XDG_CONFIG_HOME', 'XDG_STATE_HOME', 'TAY_SOCKET_PATH'];
@@ -136,8 +138,8 @@ function describeService(config: UpConfig, parts: readonly PartPlan[]): Service 
 }
 
 /**
- * Returns a path of Node that survives an update. Homebrew and Snap then remove the old version's folder, but keep a
- * link to the newest one.
+ * Returns a path of Node that survives an update. On an update, Homebrew and Snap remove the old version's folder, but
+ * keep a link to the newest version.
  */
 export function persistentNode(node: string): string {
   const link = node

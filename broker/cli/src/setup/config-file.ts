@@ -113,7 +113,10 @@ function readOldConfig(file: string): string {
   }
 }
 
-/** Returns `standby = true` for a new connection, unless `standby` is set. An existing one keeps its behaviour. */
+/**
+ * Returns `standby = true` if the configuration has no gateway yet and does not set `standby`. A host that already has
+ * a gateway keeps its behaviour.
+ */
 function defaultsFor(text: string): Values {
   const { bridge = {} } = parse(text);
   return hasOnlySettings(bridge) && !Object.hasOwn(bridge as object, 'standby') ? { standby: true } : {};

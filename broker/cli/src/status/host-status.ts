@@ -66,7 +66,7 @@ export interface HostStatus extends Sharing {
 
 type Up = HostStatus['up'];
 
-/** The share of its limit from which the size of the WAL is a warning. */
+/** The status warns once the journal's write-ahead log has reached this share of its size limit. */
 const WAL_WARNING_SHARE = 1 / 4;
 
 /** Reads the status from all sources. A missing component causes no exception. */
@@ -175,7 +175,7 @@ function brokerTroubles(broker: BrokerStatus, up: Up, work: WorkGate): Trouble[]
         : 'end the process that reads or replaced broker.sqlite; see the log of the broker';
     troubles.push({ code: 'journal_degraded', message, fix });
   }
-  // During a pause no resident executor starts, which is no fault.
+  // It is no problem that no executor is connected during a pause, if one is waiting on standby.
   const isPostponed = !work.isOpen && expectedExecutors(up, broker).some(({ phase }) => phase === 'standby');
   if (broker.executors.length === 0 && broker.faults.length === 0 && !isPostponed) {
     const isKept = up?.alive === true && up.parts.some(({ name }) => /^(?:executor|task) /.test(name));
@@ -240,7 +240,8 @@ function unservedWarnings(broker: BrokerStatus, up: Up): Trouble[] {
   const forLoading = loading.every(({ crashed }) => crashed)
     ? `see why ${names} failed`
     : `wait for ${names} to connect`;
-  // An on-demand host encodes without `[[executor]]`, so `up` may inherit encodes for which it has no executor.
+  // Encodes that were queued on an on-demand host, which needs no `[[executor]]`, may outlive it and find that the
+  // current configuration has no ffmpeg executor.
   const lacksFfmpeg = up?.alive === true && !up.parts.some(({ executor }) => executor?.startsWith('ffmpeg'));
   const forMissing =
     lacksFfmpeg && unserved.includes(LOCAL_RUN_TASK)
@@ -274,7 +275,7 @@ function bridgeTroubles(part: BridgeName, bridge: BridgeStatus, up: Up): Trouble
     const message = `${part}: process ${bridge.pid} runs but has not written its status for ${seconds} s`;
     return [{ code: `${part}_stuck`, message, fix: 'see: reelhost logs; restart it if this persists' }];
   }
-  // The broker already reports a low disk as a problem.
+  // Skip `disk_low`, because the broker already reports low disk space as a problem.
   if (bridge.healthy || bridge.state === 'disk_low') return [];
   const { state, reason, fix } = bridge;
   return [

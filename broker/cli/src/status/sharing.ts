@@ -90,7 +90,7 @@ function taskText(task: string): string {
 }
 
 function freeText({ units = [], holders }: Sharing['resources'][number]): string {
-  // A holder that began before the units had names may use any of them.
+  // List no free units if a holder has unnamed ones. It began before the units had names, and may be using any of them.
   if (holders.some((holder) => holder.count > (holder.units?.length ?? 0))) return '';
   const free = units.filter((unit) => !holders.some((holder) => holder.units?.includes(unit)));
   return free.length === 0 ? '' : `; free: ${free.join(', ')}`;

@@ -163,7 +163,7 @@ function bridgeLines(name: BridgeName, host: HostStatus, colors: Colors): string
   const lines = ['', `${colors.bold(name.padEnd(10))}${bridge.state}${since}${nextAttempt(bridge)}`];
   if (bridge.gateway !== null)
     lines.push(`          ${bridge.gateway}${bridge.runnerId === null ? '' : ` as ${bridge.runnerId}`}`);
-  // Offered tasks travel as `video.compile`, so a host announces that type even without the ffmpeg executor.
+  // A host without the ffmpeg executor still announces `video.compile`, because offered tasks use that job type.
   const hasOnlyTasks = host.broker.executors.some((executor) => executor.name === OFFER_PARTS.transfers);
   const jobTypes = bridge.jobTypes.map((type) => (hasOnlyTasks && type === 'video.compile' ? 'no ffmpeg work' : type));
   if (name === 'bridge') lines.push(`          offers ${jobTypes.join(', ') || 'no job type'}`);
@@ -171,7 +171,7 @@ function bridgeLines(name: BridgeName, host: HostStatus, colors: Colors): string
     if (offer.problem === null) lines.push(`          offers ${describeOffer(offer)}`);
   for (const { task, reason } of bridge.notOffered) {
     if (host.offers.some((offer) => offer.task === task)) continue;
-    // A `[[task]]` without `offer` is not meant for a gateway.
+    // Skip a `[[task]]` without `offer`, because its owner never meant to offer it to a gateway.
     if (!host.broker.executors.some((executor) => executor.name === `task:${task}`))
       lines.push(`          does not offer ${task}: ${reason}`);
   }

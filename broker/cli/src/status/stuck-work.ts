@@ -5,7 +5,10 @@ import type { Trouble } from '../client/health/trouble.js';
 import { jobName } from '../client/host/patience.js';
 import type { UpPartStatus } from '../client/state-dir/status-file.js';
 
-/** Returns one problem for each such executor. Its message includes the remedy, because `health` prints no `fix`. */
+/**
+ * Returns one problem for each executor whose work does not stop and so blocks other jobs. The message includes the
+ * remedy, because `health` prints no `fix`.
+ */
 export function stuckTroubles({ stats }: BrokerStatus, parts: readonly UpPartStatus[]): Trouble[] {
   const byExecutor = new Map(
     stats?.stuck_work?.filter(({ blocking }) => blocking).map((work) => [work.executor, work]),

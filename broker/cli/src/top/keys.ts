@@ -33,7 +33,8 @@ export function readKeys(reader: KeyReader, input: string): { readonly reader: K
   const pieces = (reader.partial + input).split(ESC);
   for (const [at, piece] of pieces.entries()) {
     const code = at === 0 ? '' : (SEQUENCE.exec(piece)?.[0] ?? '');
-    // A lone ESC is the Escape key, but within a paste it may begin the end marker.
+    // Keep an incomplete sequence for the next read. A lone ESC is the Escape key, except within a paste, where it may
+    // begin the sequence that ends the paste.
     if (at > 0 && at === pieces.length - 1 && (PARTIAL.test(piece) || (piece === '' && isPasting))) {
       partial = ESC + piece;
       break;

@@ -1,6 +1,6 @@
 /**
- * Runs a `reelhost` command for a key. As a child process it behaves exactly as if typed, cannot write to the screen,
- * and finishes even if `top` quits first.
+ * Runs the `reelhost` command that a key press in `top` stands for. As a child process, the command behaves exactly as
+ * if typed, cannot write to the screen, and finishes even if `top` quits first.
  */
 import { spawn } from 'node:child_process';
 import { COMMAND_FILE } from '../command-file.js';
@@ -13,7 +13,8 @@ const MAX_OUTPUT_CHARS = 65_536;
 export function runCommand(name: string, args: readonly string[], { socket, stateDir }: PathOptions): Promise<Message> {
   const pathFlags = socket ? [`--socket=${socket}`] : [];
   const child = spawn(process.execPath, [COMMAND_FILE, '--no-color', name, ...pathFlags, ...args], {
-    // Use the variable, because with --state-dir `pause` would create a missing directory, as in a container.
+    // Pass the state directory as a variable, because with `--state-dir`, `pause` would create it if it is missing. It
+    // may be missing here if the host runs in a container.
     env: stateDir ? { ...process.env, REELHOST_STATE_DIR: stateDir } : process.env,
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: true,

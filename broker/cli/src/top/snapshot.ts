@@ -36,7 +36,7 @@ export interface JobRow {
   readonly suspended?: boolean;
   /** What the job is doing, what it waits for, or why it failed. */
   readonly status: string;
-  /** When it started, plus the time that it was suspended; for a waiting job, when it was submitted. */
+  /** The job's start time, moved later by the time that it was suspended. For a waiting job, when it was submitted. */
   readonly since: number | null;
   readonly endedAt: number | null;
   readonly progress: Progress | null;

@@ -12,7 +12,7 @@ type SectionName = ListName | 'resources';
 const TITLES = { running: 'Running', waiting: 'Waiting', resources: 'Resources', failed: 'Recent failures' } as const;
 const SECTIONS = Object.keys(TITLES) as SectionName[];
 const ALL = Number.POSITIVE_INFINITY;
-/** Each round raises the sections to these numbers of rows, while there is space. */
+/** The screen's rows are handed out in passes. Each pass grows the sections to these heights, while rows are left. */
 const ROUNDS: readonly Readonly<Record<SectionName, number>>[] = [
   { running: 1, waiting: 1, resources: 1, failed: 1 },
   { running: 6, waiting: 3, resources: 2, failed: 2 },

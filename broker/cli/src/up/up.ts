@@ -41,7 +41,7 @@ export async function up(options: UpOptions & { config?: string; local?: boolean
   let isBare = options.local !== true && options.check !== true && resumesWithoutConfig(options);
   if (isBare) printNotice(`${paths.config} does not exist, so this host runs only ffmpeg and queued commands`);
   const read = async (): Promise<UpConfig> => {
-    // Once the file has existed, a reload must not take its absence as a request to stop everything in it.
+    // Once the configuration file has existed, a reload must fail if it is missing, and not stop all its components.
     isBare &&= resumesWithoutConfig(options);
     if (isBare) return defaultConfig(paths);
     return options.local === true ? readLocalConfig(paths) : readConfig(paths);
@@ -80,7 +80,7 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
       await refuseUsedSocket(config.socket);
     }
     const lasting = lastingSocket(config, env);
-    // The broker makes only the folder of its default socket.
+    // Create the socket's folder, because the broker does that only for its default socket.
     if (lasting === undefined) makeFolder('socket', dirname(config.socket), makePrivateFolder);
     else await refuseUsedSocket(lasting);
     const placedPlanOf = (next: UpConfig): HostPlan =>
@@ -92,7 +92,8 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
         if (reason !== undefined) output.log('warn', 'up.ends_early', { reason });
       });
     }
-    // Plan again, because the predecessor may have taken the first queued command meanwhile, which adds components.
+    // Plan again, because the previous `up` may have received the host's first queued command meanwhile, which adds the
+    // executors for commands.
     return await runHost(placedPlanOf(config), output, placedPlanOf, reread, options.lazy);
   } finally {
     lock.release();

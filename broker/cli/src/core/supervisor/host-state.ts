@@ -27,7 +27,10 @@ export interface PresentPart extends PlannedPart {
   readonly state: Pick<PartState, 'phase'>;
 }
 
-/** The serial number of a query to the broker. A phase ignores replies to queries before its own, which is `since`. */
+/**
+ * The serial number of a query to the broker. A phase keeps the number of its first query in `since`, and ignores the
+ * replies to earlier queries.
+ */
 export type Revision = number;
 
 /** The phases of a host, in their order. */
@@ -54,7 +57,7 @@ export interface HostState {
   readonly ownsBroker: boolean;
   phase: HostPhase;
   plan: ReadonlyMap<string, PlannedPart>;
-  /** The broker may still refuse the plan. */
+  /** `plan` is only proposed, and the broker may still refuse it. */
   isPlanOnTrial: boolean;
   /** The components that are being stopped or restarted, by name. */
   readonly departures: Map<string, Departure>;
@@ -70,7 +73,7 @@ export interface HostState {
   hasSeenStall: boolean;
   /** The revision of the latest query to the broker. */
   asked: Revision;
-  /** The latest revision whose policy the broker has confirmed, or has failed to confirm. */
+  /** The revision of the latest query that has tried to put the policy in force, whether or not it succeeded. */
   tried: Revision;
 }
 
@@ -82,7 +85,7 @@ export interface RunningJob {
   readonly label: string;
   /** The job would run again after a graceful interruption. */
   readonly repeatable: boolean;
-  /** Set if another running job waits for this one, unless this one is a step. */
+  /** The ids of the running jobs that wait for this job. Absent if there are none, or if this job is a step. */
   readonly awaitedBy?: readonly string[];
   /** The job waits for an independent job that has no executor, or whose start time has not come. */
   readonly stalled?: true;
@@ -91,7 +94,7 @@ export interface RunningJob {
 /** The broker's reply to one query. */
 export interface Snapshot {
   readonly revision: Revision;
-  /** Whether the policy of that revision was in force before the jobs were read. */
+  /** Whether the query's policy was in force at the broker before the jobs were read. */
   readonly isInForce: boolean;
   /** The running jobs of each component. Undefined if the broker could not list them. */
   readonly jobs: ReadonlyMap<string, readonly RunningJob[]> | undefined;
@@ -101,7 +104,10 @@ export interface Snapshot {
 
 /** What can happen to a host. */
 export type HostInput =
-  /** The policy follows this plan from now on. The components do not yet, because the broker may refuse it. */
+  /**
+   * The broker's policy is derived from this plan from now on. The components do not change yet, because the broker may
+   * refuse that policy.
+   */
   | { readonly type: 'planProposed'; readonly plan: readonly PlannedPart[] }
   | { readonly type: 'planAccepted'; readonly changes: PartChanges }
   /** The proposed plan was refused. `plan` is the earlier plan, which applies again. */
@@ -113,7 +119,7 @@ export type HostInput =
   | { readonly type: 'partsNeeded'; readonly names: readonly string[] }
   /** Follows the effect `stop`: the components' processes have exited, and so have a resident executor's programs. */
   | { readonly type: 'partsStopped'; readonly names: ReadonlySet<string> }
-  /** This input and the next one follow the effect `askBroker`. */
+  /** `policyTried` and `snapshotTaken` report the results of the effect `askBroker`. */
   | { readonly type: 'policyTried'; readonly revision: Revision }
   | { readonly type: 'snapshotTaken'; readonly snapshot: Snapshot }
   /** May follow the effect `checkSteps`: the stop no longer waits for this job. */
@@ -123,11 +129,11 @@ export type HostInput =
 export type HostEffect =
   | { readonly type: 'start' | 'wake' | 'stop' | 'forget'; readonly name: string }
   /**
-   * Put the policy in force, and then take a snapshot if the state needs one. This replaces a query that is scheduled
-   * but not due yet.
+   * After `afterMs`, put the policy in force, and then take a snapshot if the state needs one. This effect replaces an
+   * earlier `askBroker` that is not due yet.
    */
   | { readonly type: 'askBroker'; readonly afterMs: number }
-  /** Give up on the work that these jobs wait for, if it has had no executor for too long. */
+  /** Check whether these jobs have waited too long for a step or another job that cannot start, and end such waits. */
   | { readonly type: 'checkSteps'; readonly jobs: readonly RunningJob[] }
   | { readonly type: 'logWait'; readonly name: string; readonly jobs: readonly string[] }
   | { readonly type: 'publishStatus' };
@@ -150,7 +156,7 @@ export function beginHost(plan: readonly PlannedPart[], ownsBroker: boolean, uns
   };
 }
 
-/** Indexes components by name, because a step visits each departing one and must not search a list for each. */
+/** Indexes components by name, so that the state machine need not search a list for each departing component. */
 export function byName<Part extends PlannedPart>(parts: readonly Part[]): ReadonlyMap<string, Part> {
   return new Map(parts.map((part) => [part.name, part]));
 }
@@ -166,7 +172,7 @@ export function isDraining(host: HostState, name: string): boolean {
   return isClosing(host) || (departure !== undefined && departure.phase !== 'serving');
 }
 
-/** Whether a phase waits for jobs, so that the broker has to be polled. */
+/** Whether the host's stop or a departing component waits for jobs, so that the broker has to be polled. */
 export function wantsSnapshot({ phase, departures }: HostState): boolean {
   const drains = (departure: Departure): boolean => departure.phase === 'draining' && departure.patience !== 'none';
   return phase.name === 'finishing' || [...departures.values()].some(drains);

@@ -105,12 +105,12 @@ function nextHostPhase(step: Step): HostPhase {
   const { phase } = host;
   switch (phase.name) {
     case 'stoppingProducers':
-      // From here on the policy starts no job, except one that a running job waits for.
+      // From this phase on, the policy tells the broker to drain. Stop the bridges and watches once it has been sent.
       if (host.tried < phase.since || !stopAll(step, 'bridge') || !stopAll(step, 'watch')) return phase;
       return { ...phase, name: 'finishing', since: ask(host) };
     case 'finishing': {
-      // Idle executors stay, because a job may need any of them for a step, or for another job that it waits for.
-      // So executors restart and leave standby as always, and resident ones load and unload.
+      // Do not stop idle executors yet, because a running job may need one for a step, or for another job that it waits
+      // for. In this phase executors still restart and leave standby, and resident executors still load and unload.
       const live = liveExecutors(step);
       const hasNoWait = phase.patience === 'none' || live.length === 0;
       return hasNoWait || awaitedJobs(step, live, phase)?.length === 0 ? { ...phase, name: 'closing' } : phase;
@@ -129,19 +129,19 @@ function nextDeparture(step: Step, name: string, departure: Departure): Departur
   const part = step.parts.get(name);
   switch (departure.phase) {
     case 'serving':
-      // The jobs of a removed bridge need this executor with its old stores and sandbox.
+      // Keep the executor until the removed bridges are gone, because their jobs need its old stores and sandbox.
       return departure.bridges.some((bridge) => host.departures.has(bridge)) ? departure : drain(host, 'all');
     case 'draining':
       if (part !== undefined && !isDrained(step, part, departure)) return departure;
       host.unstarted.delete(name);
-      // The broker offers the tasks of an executor on standby, and must forget them before the successor starts.
+      // The broker keeps the tasks of an executor on standby registered. Withdraw them before the successor starts.
       return part?.state.phase === 'standby' ? { phase: 'withdrawing', since: ask(host) } : stop(step, name);
     case 'withdrawing':
       return host.tried < departure.since ? departure : stop(step, name);
     case 'stopping':
       if (input.type !== 'partsStopped' || !input.names.has(name)) return departure;
-      // A resident executor's tasks stay registered until its hold is released, and would make its successor look
-      // loaded.
+      // Release a resident executor's hold before its successor starts. Its tasks stay registered until then, and would
+      // make the successor look loaded.
       return part?.resident === undefined ? { phase: 'awaitingSuccessor' } : { phase: 'releasing', since: ask(host) };
     case 'releasing':
       return host.tried < departure.since ? departure : { phase: 'awaitingSuccessor' };
@@ -164,11 +164,14 @@ function isDrained(step: Step, part: PresentPart, wait: Wait): boolean {
   return input.snapshot.isInForce || host.phase.name !== 'running';
 }
 
-/** Whether the successor may start now. During a stop it starts only if the awaited jobs may need it. */
+/**
+ * Whether the replacement of a departed component may start now. While the host stops, it starts only if the stop or
+ * the jobs that it waits for may need it.
+ */
 function mayBeReplaced(step: Step, successor: PlannedPart | undefined): boolean {
   const { phase, hasSeenSteps, hasSeenStall } = step.host;
   if (phase.name === 'running') return true;
-  // Restart the broker, because only it knows when the executors have no jobs left.
+  // Restart the broker even during a stop, because only the broker knows when the executors have no jobs left.
   if (successor?.kind === 'broker') return phase.patience !== 'none' && !haveExited(step, 'executor');
   return successor !== undefined && mayStart(step.host, successor) && (hasSeenSteps || hasSeenStall);
 }
@@ -195,7 +198,10 @@ function beginStop({ host, effects }: Step, patience: Patience): void {
   effects.push({ type: 'publishStatus' });
 }
 
-/** Publishes the jobs that each wait is for, and makes sure that those jobs get the executors which they need. */
+/**
+ * Publishes which jobs the host's stop and each draining component wait for, and makes sure that those jobs get the
+ * executors which they need.
+ */
 function followJobs(step: Step, { jobs: running, roots }: Snapshot): void {
   const { host, parts, effects } = step;
   for (const [name, departure] of host.departures) {
@@ -212,7 +218,7 @@ function followJobs(step: Step, { jobs: running, roots }: Snapshot): void {
     if (part.kind === 'executor') showWait(step, part.name, awaitedJobs(step, [part], phase) ?? []);
   host.hasSeenStall ||= jobs.some(({ stalled }) => stalled);
   host.hasSeenSteps ||= roots.some(({ hasSteps }) => hasSteps);
-  // An executor that runs only jobs which the stop does not wait for leaves now, so that its `stop_sec` begins.
+  // Stop an executor now if the host's stop waits for none of its jobs, so that its `stop_sec` begins to run.
   const mayInterrupt = ({ jobId, repeatable, awaitedBy }: RunningJob): boolean =>
     repeatable &&
     awaitedBy === undefined &&
@@ -225,8 +231,8 @@ function followJobs(step: Step, { jobs: running, roots }: Snapshot): void {
 }
 
 /**
- * Returns the components' jobs that this wait is for. Returns undefined unless the input is a snapshot that was
- * requested during the wait, so that an outdated snapshot never ends it.
+ * Returns the jobs of `parts` that a stop or a restart has to wait for. Returns undefined unless the input is a
+ * snapshot that was requested after the wait began, so that an outdated snapshot never ends the wait.
  */
 function awaitedJobs(
   { host, input }: Step,
@@ -252,7 +258,10 @@ function haveExited({ host, parts }: Step, kind: PartKind): boolean {
   return [...parts.values()].every((part) => part.kind !== kind || hasExited(part));
 }
 
-/** Begins a departure, or changes its stop policy. The component first serves the jobs of the removed `bridges`. */
+/**
+ * Begins to stop or restart a component, or changes its stop policy. If `bridges` names removed bridges, the component
+ * first keeps running their jobs until those bridges are gone.
+ */
 function leave({ host, effects }: Step, name: string, patience: Patience, bridges: readonly string[] = []): void {
   const departure = host.departures.get(name);
   if (departure === undefined || takesJobs(departure))
@@ -289,7 +298,7 @@ function showWait({ host, effects }: Step, name: string, awaited: readonly Runni
   effects.push({ type: 'publishStatus' });
 }
 
-/** Makes the driver put the policy in force at the end of this step. Returns the revision of that query. */
+/** Requests a new query to the broker, with which the driver puts the policy in force. Returns the query's revision. */
 function ask(host: HostState): Revision {
   return ++host.asked;
 }

@@ -66,12 +66,12 @@ export interface WorkAtExit {
   readonly inJob?: boolean;
   /** The process had finished at least one job. */
   readonly hasWorked?: boolean;
-  /** The shared process of all tasks has received a stop signal, which the job of any task may have sent. */
+  /** The process that all tasks share has received a stop signal. A job of any of the tasks may have sent it. */
   readonly isSignalled?: boolean;
 }
 
 interface History {
-  /** Times of the deaths within the window, oldest first. */
+  /** The times of the component's crashes within the last `windowMs`, oldest first. */
   readonly deaths: readonly number[];
   readonly pauseMs: number;
   readonly restarts: number;
@@ -224,7 +224,8 @@ function exited(state: PartState, exit: PartExit, work: WorkAtExit, policy: Rest
     const history = { ...before, pauseMs: policy.firstPauseMs, restarts: state.restarts + 1 };
     return starting(history, now, policy, [reap]);
   }
-  // A job may have caused the exit, and the broker limits its attempts. Other jobs need the executor back soon.
+  // Restart after the shortest backoff, because a job may have caused the exit and other jobs need the executor. The
+  // broker limits the attempts of such a job.
   if (work.inJob === true || work.isSignalled === true) return waiting(before, now + policy.firstPauseMs, now, reap);
   if (exit.code !== null && policy.finalCodes.includes(exit.code)) {
     return failed(before, `ended with exit code ${exit.code}, which a restart would not fix`, now, [reap]);

@@ -19,7 +19,7 @@ export class LoadedScripts {
       if (part.isOurs || part.kind !== 'executor' || part.state.phase !== 'running') continue;
       const { pid } = part.state;
       this.#scripts.set(pid, known.get(pid) ?? null);
-      // A relative path cannot be resolved if the host's working directory was removed. That costs only the warning.
+      // Ignore a failed read, as when the host's working directory was removed. Only the warning of an edit is lost.
       if (!known.has(pid)) this.#read(part, pid).catch(() => undefined);
     }
     return [...this.#scripts.values()].filter((script) => script !== null);

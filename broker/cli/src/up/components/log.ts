@@ -20,8 +20,8 @@ export interface UpOutput {
 }
 
 /**
- * A component's name, or the process that serves several. If a line of that process concerns only one component, the
- * line names it.
+ * Where log lines come from: a component's name, or a process that serves several components. A line of such a process
+ * names its component if it concerns only one.
  */
 export type LogSource = string | { readonly served: () => readonly string[] };
 

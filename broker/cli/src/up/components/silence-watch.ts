@@ -13,7 +13,7 @@ export function watchSilence(socket: string, limitMs: number, supervisor: Superv
   const poll = async (): Promise<void> => {
     if (isPolling) return;
     isPolling = true;
-    // With a busy CPU or a slow disk, an answer may take long.
+    // Give the broker the whole silence limit to answer, because a busy CPU or a slow disk may delay it.
     const broker = await readConnected(socket, limitMs);
     isPolling = false;
     if (broker.code !== 'broker_stuck') brokerAnsweredAt = Date.now();

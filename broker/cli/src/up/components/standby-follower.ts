@@ -28,7 +28,7 @@ export function followStandby(standby: StandbyWatch, plan: HostPlan, supervisor:
   return needed;
 }
 
-/** Whether a reload has made an executor resident whose old process still runs, without a hold. */
+/** Whether a reload has changed an executor into a resident one, while its old process still runs without a hold. */
 function hasUnheldModel({ parts }: HostPlan, supervisor: Supervisor): boolean {
   return parts.some((part) => part.resident && !(supervisor.part(part.name) ?? part).resident);
 }

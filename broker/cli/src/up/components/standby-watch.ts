@@ -30,7 +30,7 @@ interface WatchDependencies {
 export class StandbyWatch {
   #client: BrokerClient | undefined;
   #runtimes: readonly RuntimeInfo[] | undefined;
-  /** The starts of our executors that the broker has confirmed as idle, see {@link startOf}. */
+  /** The built-in executors that the broker has confirmed as idle, each identified by {@link startOf}. */
   #idleStarts: readonly string[] = [];
   #hasEnded = false;
   /** The holds of resident executors, by the broker's last update. */
@@ -48,7 +48,10 @@ export class StandbyWatch {
     return standby === 'stopped' && !isNeededForOffers(executor, offers, this.#runtimes) ? 'stay' : 'run';
   }
 
-  /** An executor that has chosen the main socket and its own runtime id is known only by its pid. */
+  /**
+   * Whether the broker lists the executor as connected. One that uses the broker's main socket and a runtime id of its
+   * own has no name there, so it is matched by its pid.
+   */
   isConnected(executor: string, pid: number): boolean {
     const isIt = (each: RuntimeInfo): boolean => (each.name ? each.name === executor : each.pid === pid);
     return this.#runtimes?.some((each) => each.standby === undefined && isIt(each)) === true;
@@ -84,7 +87,7 @@ export class StandbyWatch {
           onUpdate();
         }
       } catch {
-        // The supervisor restarts the broker, and reports it if that fails.
+        // Just reconnect. The supervisor restarts a failed broker, and reports if it cannot.
       } finally {
         this.#client = undefined;
         this.#runtimes = undefined;
@@ -96,9 +99,9 @@ export class StandbyWatch {
 }
 
 /**
- * Returns the starts (see {@link startOf}) that are really idle. An update names only the executor, and may be so old
- * that a successor has taken a job since. So the broker is queried again, and its reply counts only for the starts that
- * preceded the query. A later start gets an update of its own.
+ * Returns the executors that are really idle, each identified by {@link startOf}. The broker's update has only their
+ * names, and may be so old that a restarted executor has taken a job since. So this queries the broker again, and
+ * applies the reply only to executors that started before the query. One that starts later causes another update.
  */
 async function confirmIdle(
   client: BrokerClient,
@@ -123,9 +126,9 @@ function placeholderOf(executor: string, runtimes: readonly RuntimeInfo[]): Runt
 }
 
 /**
- * Whether an executor on standby must start for the offered tasks. The broker does not know that the `offers` component
- * and those tasks belong together. They start at the same time, and `offers` also starts when what it has declared no
- * longer holds, for example because an offered executor has died.
+ * Whether an executor on standby must start for the sake of the offered tasks, which the broker cannot decide. The
+ * executors of offered tasks start whenever the `offers` component starts. That component starts when the offers that
+ * it has declared are outdated, for example because the executor of an offered task has died.
  */
 function isNeededForOffers(executor: string, offers: readonly Offer[], runtimes: readonly RuntimeInfo[]): boolean {
   const server = placeholderOf(OFFER_PARTS.offers, runtimes);

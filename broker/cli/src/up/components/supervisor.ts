@@ -58,7 +58,10 @@ interface Part {
   timer: NodeJS.Timeout | undefined;
   resident?: ResidentProcess;
   container?: ExecutorContainer | undefined;
-  /** The broker's decision about the hold, if it arrived while the start was waiting for an earlier container. */
+  /**
+   * The broker's update about a resident executor's hold, if it arrived while the executor was still starting, because
+   * an earlier container had to stop first.
+   */
   pendingLoad?: LoadView | undefined;
   socket?: string | undefined;
   isForced?: boolean;
@@ -66,7 +69,7 @@ interface Part {
   shared?: SharedProcess | undefined;
   /** The standard input of the component's latest process, unless the component is a task. */
   input?: Writable | null;
-  /** The headline of what the component's last process printed before it crashed. */
+  /** The line of output that best explains the crash of the component's last process; see `LastOutput.headline`. */
   lastLine?: string | undefined;
   /** The component has exceeded its time to stop. */
   isOverdue?: boolean;
@@ -78,7 +81,10 @@ interface Part {
 const FORCED_STOP_MS = 3_000;
 /** The delay before a second signal, because two signals that arrive together would merge into one. */
 const SECOND_SIGNAL_MS = 250;
-/** A task whose grace period is over ends within 4 s. If it still runs after this time, the shared process is stuck. */
+/**
+ * How long to wait for a task after its grace period, before the shared process counts as stuck. A task needs at most 4
+ * s to end.
+ */
 const OVERDUE_TASK_MS = 10_000;
 
 /** Keeps components running until they are stopped. */
@@ -142,7 +148,10 @@ export class Supervisor {
     await part.stopped;
   }
 
-  /** Records that the host is stopping. To keep its time limits, stopping components no longer wait for containers. */
+  /**
+   * Records that the host is stopping. From then on, stopping components do not wait for their containers to end, so
+   * that the stop keeps its time limits.
+   */
   noteHostStop(): void {
     this.#isHostStopping = true;
     for (const part of this.#parts.values()) detachIfLeaving(part);
@@ -325,7 +334,7 @@ export class Supervisor {
       const report = (): void => this.#ended([part], child.pid, exit, output);
       if (part.container === undefined) return report();
       clearTimeout(part.timer);
-      // Report the exit only after the container has been dealt with, because the report frees the resources.
+      // Stop the container if necessary before reporting the exit, because the report frees the executor's resources.
       void part.container.clientExited(exit.code, part.state.phase === 'stopping').then(report);
     });
     return child;
@@ -338,7 +347,7 @@ export class Supervisor {
         this.#ended(parts, shared.child.pid, exit, output);
       };
       const shared = new SharedProcess([part.plan, ...this.#deps.plans()], (name, exit) => end([name], exit));
-      // Remember the members at the exit, because the last lines of a crash may be read after it.
+      // Remember which tasks the process served when it exited, because its last log lines may be read after the exit.
       let atExit: string[] | undefined;
       this.#attend(shared.child, { served: () => atExit ?? [...shared.members] }, true, (exit, output) => {
         atExit = [...shared.members];
@@ -371,8 +380,8 @@ export class Supervisor {
   }
 
   /**
-   * Handles components that have ended with one process. If any had a job, all count as having had one, so that the
-   * crashes of one task's jobs do not get the idle tasks given up.
+   * Handles the components that have ended together with one process. If any of them had a job, all count as having had
+   * one, so that the supervisor does not give up idle tasks because another task's jobs keep crashing the process.
    */
   #ended(parts: readonly Part[], pid: number | undefined, exit: Exit, output?: Promise<LastOutput | null>): void {
     const isIdle = (state: PartState): boolean => state.phase === 'stopping' && state.isIdle === true;
@@ -440,8 +449,8 @@ export class Supervisor {
   }
 
   /**
-   * Sends a second stop signal shortly after the first. Only that makes a bridge hand its jobs back, and an executor
-   * cancel its jobs, whose programs must get SIGTERM before the executor is killed.
+   * Sends a second stop signal shortly after the first. Only a second signal makes a bridge hand its jobs back, and
+   * makes an executor cancel its jobs, so that their programs get SIGTERM before the executor is killed.
    */
   #endGrace(part: Part, pid: number): void {
     clearTimeout(part.timer);
@@ -455,7 +464,7 @@ export class Supervisor {
     clearTimeout(part.timer);
     part.timer = setTimeout(() => {
       const { plan, shared, isOverdue } = part;
-      // A task that has just ended has no process any more.
+      // Do nothing for a task that has just ended, because it is no longer part of the shared process.
       if (plan.isShared === true && shared === undefined) return;
       part.isOverdue = true;
       const hasBystanders = [...(shared?.members ?? [])].some((name) => this.#parts.get(name)?.isOverdue !== true);
@@ -478,8 +487,8 @@ function viewOf({ plan, state, socket, resident }: Part): PartView {
 }
 
 /**
- * Stops waiting for a stopping component's container. The unload of an idle one still waits, because the jobs that the
- * host's stop awaits may need its resources.
+ * Stops waiting for the container of a stopping component. An idle executor that is being unloaded still waits for its
+ * container, because the jobs that must finish before the host stops may need its resources.
  */
 function detachIfLeaving({ state, container }: Part): void {
   if (state.phase === 'stopping' && state.isIdle !== true) container?.detach();

@@ -69,7 +69,7 @@ async function keepPolling(
       rules.stay_awake ? holdsLease(stateDir) : false,
     ]);
     if (hasEnded) return;
-    // If the host's zone has no name, Intl still follows a rule in TZ.
+    // If the host's time zone has no name, fall back to the zone of `Intl`, which still follows a rule in `TZ`.
     const timeZone = hostTimeZone() ?? Intl.DateTimeFormat().resolvedOptions().timeZone;
     const closed = whyClosed(rules, { wallMs: Date.now(), timeZone, idleMs, onBattery });
     const status: GuestStatusFile = {

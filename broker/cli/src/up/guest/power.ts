@@ -23,7 +23,7 @@ export async function isOnBattery(supplies: string = SUPPLIES): Promise<boolean 
   try {
     names = readdirSync(supplies);
   } catch {
-    // Most containers lack this folder.
+    // A missing folder, as in most containers, means that no battery is known.
   }
   // Ignore the batteries of peripherals such as a mouse, whose scope is `Device`.
   const batteries = names.filter(

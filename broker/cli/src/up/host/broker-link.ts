@@ -47,7 +47,10 @@ export class BrokerLink {
     return true;
   }
 
-  /** Reports an executor's exit to the broker. Its jobs get the exit as their reason, or the `limit` that killed it. */
+  /**
+   * Reports an executor's exit to the broker, which records it as the reason why the executor's jobs ended.
+   * @param limit describes the limit for which the executor was killed, and then serves as the reason
+   */
   async reportExit(
     executor: string,
     { code, signal }: Omit<PartExit, 'at'>,

@@ -16,7 +16,7 @@ import type { HostParts } from './host-parts.js';
 const MEMORY_POLL_MS = 250;
 const TIME_POLL_MS = 1_000;
 const ANSWER_WITHIN_MS = 5_000;
-/** How long memory limits are not enforced after the broker changes, so that executors can reconnect and report. */
+/** How long memory limits are suspended after the broker restarts, so that executors can reconnect and send results. */
 const DELIVERS_WITHIN_MS = 15_000;
 
 export class ExecutorLimits {
@@ -25,7 +25,8 @@ export class ExecutorLimits {
   /** The limit that has caused each executor's last exit, if any. */
   readonly #lastCauses = new Map<string, string | undefined>();
   /**
-   * The pid that is replaced for each overdue execution, so that surviving work does not get the successor replaced.
+   * For each overdue execution, the pid of the executor process to replace. If the work outlives that process, this
+   * keeps the next process from being replaced too.
    */
   #blamed = new Map<string, number | null>();
   #timers: NodeJS.Timeout[] = [];
@@ -56,7 +57,9 @@ export class ExecutorLimits {
     for (const timer of this.#timers) clearInterval(timer);
   }
 
-  /** Call it when an executor has exited. If a limit has ended it, returns a phrase such as "needed …" that says so. */
+  /**
+   * Records an executor's exit. If it was killed for its memory limit, returns a phrase "needed …" that explains this.
+   */
   noteExit(executor: string): string | undefined {
     this.#lastCauses.set(executor, this.#memories.get(executor)?.cause);
     this.#memories.delete(executor);
@@ -95,7 +98,7 @@ export class ExecutorLimits {
     if (this.#isAsking) return;
     this.#isAsking = true;
     const { socket } = this.host.plan.config;
-    // The supervisor restarts a broker that does not answer, and the journal keeps the time that the work has used.
+    // Ignore a failed query. The supervisor restarts a silent broker, and the journal keeps each job's elapsed time.
     const stats = await askBroker(socket, ANSWER_WITHIN_MS, (client) => inspect(client, 'stats')).catch(() => null);
     if (stats?.data.stuck_work?.some(({ overdue }) => overdue)) await this.#replaceOverdue();
     this.#isAsking = false;
@@ -119,11 +122,11 @@ export class ExecutorLimits {
         if (!host.isStopping && host.leavesAfter(part.name) === null) host.replace(part.name, 'all');
         continue;
       }
-      // Let the executor finish its other jobs. A job that still waits for its overdue work does not count among them,
-      // but its next attempt does.
+      // Wait until the executor's only jobs are the overdue ones. If the broker has detached the overdue execution from
+      // its job, that job is running a new attempt, which is awaited too.
       const jobs = awaitedJobs(status, [executor], 'all');
       if (!jobs?.every(({ jobId }) => overdue.some((work) => work.job_id === jobId && !work.detached))) continue;
-      // The overdue work has had its `stop_sec` already.
+      // Force the stop, because the overdue work has already had its `stop_sec` to end.
       supervisor.hurry(part.name);
       if (!host.isStopping) host.replace(part.name, 'none');
     }

@@ -1,5 +1,6 @@
 /**
- * Runs a host from its first process to its last, and connects the supervisor, the core, the watches and the requests.
+ * Runs a host from the start of its first process to the exit of its last. It connects the supervisor, the host's state
+ * machine, the background monitors and the handler of other commands' requests.
  */
 
 import { serveRequests } from '../../client/host/requests.js';
@@ -77,7 +78,8 @@ export async function runHost(
     watches.start();
     host.start(isLazy);
     status.publish();
-    // Plan again, because a command that was queued before this status found no supervisor to ask for its executor.
+    // Plan again, in case the host's first queued command was submitted before the status file was written. Its
+    // submitter then found no `up` that it could ask to add the executor for commands.
     const plan = replan();
     if (plan.parts.length > first.parts.length) await host.change(plan).catch(() => undefined);
     await stop.finished;

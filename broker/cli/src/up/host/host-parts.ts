@@ -52,7 +52,10 @@ export class HostParts {
   readonly #onStopped: (() => void)[] = [];
   /** The components that have stopped since the core was last notified. */
   #gone = new Set<string>();
-  /** These run once per turn of the event loop, so that components that stop together share the work. */
+  /**
+   * These three functions run at most once per turn of the event loop, so that components that stop together cause only
+   * one call.
+   */
   readonly #reportGoneSoon = oncePerTurn(() => this.#reportGone());
   readonly #askSoon = oncePerTurn(() => this.#askBroker());
   readonly #updateSoon = oncePerTurn(() => this.updatePolicy());
@@ -182,8 +185,9 @@ export class HostParts {
   async #stopPart(name: string): Promise<void> {
     await this.#deps.supervisor.stop(name);
     this.#gone.add(name);
-    // Batch the exits of a stop: a step visits every component, so one step per exit would take quadratic time. A
-    // restart does not wait for the next turn, or the status would show its component as stopped.
+    // While the host stops, report exits in batches. The state machine visits every component for each report, so one
+    // report per exit would take quadratic time. Report a restart's exit at once, or the status would show the
+    // component as stopped.
     if (this.isStopping) void this.#reportGoneSoon();
     else this.#reportGone();
   }
@@ -209,7 +213,8 @@ export class HostParts {
     if (this.#isCheckingSteps || this.#status === undefined) return;
     this.#isCheckingSteps = true;
     const executors = supervisor.parts.filter(({ kind }) => kind === 'executor');
-    // Plan again, because the unserved step may be the host's first queued command, which adds components.
+    // Plan again if a job or step is waiting. It may be the host's first queued command, whose executors are not
+    // planned yet.
     if (await this.#unserved.check(jobs, executors, this.#status)) await this.change(replan()).catch(() => undefined);
     this.#isCheckingSteps = false;
   }

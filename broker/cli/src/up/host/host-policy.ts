@@ -32,7 +32,10 @@ export function policyOf(host: HostState, { config, parts }: HostPlan, present: 
   };
 }
 
-/** Reduces a removed executor's rules to what it needs until it exits. Its other rules may name removed resources. */
+/**
+ * Keeps only the rules that an executor needs until it exits, after a reload has removed it. Its other rules may name
+ * resources that were removed too.
+ */
 function withLastRules({ departures }: HostState, part: PartView): PartPlan {
   const { socket, private_socket, max_silence_ms } = part.rules ?? {};
   const draining = departures.get(part.name)?.phase !== 'serving';

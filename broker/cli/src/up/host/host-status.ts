@@ -6,7 +6,8 @@ import { oncePerTurn } from './once-per-turn.js';
 
 export class HostStatus {
   /**
-   * Publishes once per turn. The status lists every component, so a write for each change would take quadratic time.
+   * Writes the status at most once per turn of the event loop. The status lists every component, so a write for each
+   * change would take quadratic time.
    */
   readonly publishSoon: () => Promise<void> = oncePerTurn(() => this.publish());
   readonly #pieces: HostPieces;

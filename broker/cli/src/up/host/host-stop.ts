@@ -1,7 +1,8 @@
 /**
- * Begins a host's stop, and logs its progress. SIGINT waits for jobs that cannot run again. SIGTERM and SIGHUP do not,
- * because their sender has a deadline. A second signal waits for nothing. If the broker or a bridge is given up, the
- * host ends with that component's exit code.
+ * Begins a host's stop, and logs its progress. After SIGINT the stop waits for jobs that cannot run again. After
+ * SIGTERM or SIGHUP it does not, because their sender has a deadline. A second signal forces the stop, unless it is a
+ * SIGHUP, or a SIGTERM right after a SIGHUP. If the broker or a bridge is given up, the host ends with that component's
+ * exit code.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { readClaims } from '@reelhost/daemon/internal';
@@ -41,7 +42,7 @@ export class HostStop {
     const { file, stateDir, socket, loginSocket } = host.plan.config;
     const restart = (name: string): void => host.replace(name, 'none');
     const stopIdle = (): void => {
-      // A `submit --stdin -` may still be reading from a slow pipe.
+      // Keep running while a command is submitting a job, because `submit --stdin -` may be reading from a slow pipe.
       if (!readClaims(stateDir).some((claim) => claim.isAlive())) this.begin('nothing to do', 'all');
     };
     this.#pieces = pieces;
@@ -69,8 +70,8 @@ export class HostStop {
   }
 
   /**
-   * Stops the host because a vital component was given up. The stop first waits for `after`, which reads the host's
-   * state from before the stop.
+   * Stops the host because the broker or a bridge was given up. The stop begins only once `after` has resolved, so that
+   * `[notify]` can first read the host's problems.
    */
   beginAfterFailure({ name, state }: PartView, after?: Promise<void>): void {
     this.exitCode = state.lastExit?.code ?? ExitCode.unexpected;

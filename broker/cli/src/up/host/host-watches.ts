@@ -1,4 +1,7 @@
-/** Runs the watches that last as long as the host, also through its stop, and reconfigures them after a reload. */
+/**
+ * Runs the host's background monitors: `[guest]`, `[notify]`, executor limits, standby and silent components. They keep
+ * running while the host stops, and are reconfigured after a reload.
+ */
 import { rereadGate } from '../../client/health/broker-status.js';
 import type { UpConfig } from '../../config/config.js';
 import { watchSilence } from '../components/silence-watch.js';

@@ -1,7 +1,12 @@
 /**
- * Keeps a stop from waiting for ever for a job whose work has no executor. A step is cancelled, and the job sees that. Any
- * other awaited job is independent and stays queued, so the stop gives up on the job that waits, and interrupts it.
- * It does the same if the awaited job has a later start time, or if the stop itself keeps it queued.
+ * Keeps a host's stop from waiting for ever for a running job that itself waits for work which cannot start. After a
+ * time limit, one of two things happens.
+ *
+ * If the job waits for one of its steps, and that step has no executor, the step is cancelled. The job sees the
+ * cancellation and can go on.
+ *
+ * If the job waits for an independent job, the stop gives up waiting and interrupts the running job. The independent
+ * job stays queued. This applies if it has no executor, has a later start time, or is kept queued by the stop.
  */
 
 import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
@@ -14,7 +19,7 @@ import { isGivenUp } from '../../core/supervisor/supervision.js';
 const ANSWER_WITHIN_MS = 5_000;
 /** How long an executor that was started by hand gets to reconnect. */
 const RECONNECT_WITHIN_MS = 10_000;
-/** How long a script may wait for a job that the stop keeps queued, because it may end that wait by itself. */
+/** How long a script may wait for a job that the stop keeps queued. The script may stop waiting by itself meanwhile. */
 const BRIEF_WAIT_MS = 10_000;
 
 export class UnservedSteps {

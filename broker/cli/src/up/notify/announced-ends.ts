@@ -8,11 +8,17 @@ import { END_STATES, type WantedSince } from '../../core/notices.js';
 const FILE = 'notify.json';
 
 export interface AnnouncedEnds {
-  /** All ends up to this time (Unix ms) are announced, were left out by `on`, or came before `[notify]`. */
+  /**
+   * Every job that ended up to this time (Unix ms) has been announced, or needs no notice: its state was not in `on`,
+   * or `[notify]` was not configured yet.
+   */
   readonly through: number;
-  /** The keys of later ends that are announced too. */
+  /** The keys of the notices that have been sent for jobs that ended after `through`. */
   readonly later: readonly string[];
-  /** Determines which later ends were left out. Releases up to 0.14.0 do not store it, and wanted every end. */
+  /**
+   * Since when each state has been in `on`, which decides whether a job that ended after `through` needs a notice.
+   * Releases up to 0.14.0 do not store it; their records count as having always wanted each state.
+   */
   readonly wantedSince: WantedSince;
 }
 

@@ -1,4 +1,4 @@
-/** Stores the ends since the last `idle`, so that its summary covers a batch across restarts. */
+/** Stores how many jobs have ended since the last `idle` notice, so that the next one counts them across restarts. */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeWhole } from '@reelhost/daemon/whole-file';
@@ -8,7 +8,9 @@ import { countsOf, type EndTally } from '../../core/notices.js';
 const FILE = 'notify-idle.json';
 
 export interface CountedEnds extends EndTally {
-  /** The ends are counted up to this time (Unix ms). The broker reports later ones again at the next start. */
+  /**
+   * The counts cover the jobs that ended up to this time (Unix ms). The broker repeats later ones at the next start.
+   */
   readonly through: number;
 }
 

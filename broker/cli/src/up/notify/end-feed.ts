@@ -14,7 +14,7 @@ export class EndFeed {
   readonly #closed = new AbortController();
   /** The connection to the broker, while the feed is subscribed. */
   #client: BrokerClient | undefined;
-  /** Handles the pushes one after another, so that `through` never passes an end that is still being read. */
+  /** Handles the broker's pushes one after another, so that `through` never passes a job that is still being read. */
   #reading = Promise.resolve();
 
   /**
@@ -28,7 +28,10 @@ export class EndFeed {
     void this.#subscribe(this.#closed.signal);
   }
 
-  /** Queries the broker, and never rejects. Returns undefined if the query fails, or a newer end outdates its reply. */
+  /**
+   * Queries the broker, and never rejects. Returns undefined if the query fails, or if the broker reports more ended
+   * jobs meanwhile, which may outdate the reply.
+   */
   async ask<Answer>(question: (client: BrokerClient) => Promise<Answer>): Promise<Answer | undefined> {
     const reading = this.#reading;
     await reading;
@@ -75,7 +78,8 @@ export class EndFeed {
 
   async #received(client: BrokerClient, ended: EndedJobs): Promise<void> {
     const ends = await readNotices(client, ended);
-    // Without a connection the jobs may not have been read. The next subscription reports them again.
+    // Drop this push if the connection was lost, because its jobs may not have been read. The next subscription reports
+    // them again.
     if (this.#closed.signal.aborted || !client.isConnected) return;
     this.through = Math.max(this.through, ended.last_ended_at ?? Date.now());
     this.onEnds(ends);

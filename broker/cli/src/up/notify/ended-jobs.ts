@@ -26,7 +26,7 @@ export async function readNotices(
     const { id, state, endedAt, ops } = job;
     // Skip a job that has been retried meanwhile, and a session without work.
     if (state === 'waiting' || state === 'running' || ops.length === 0) continue;
-    // Only a broker of 0.4.0 leaves skipped jobs in the count.
+    // The broker has already subtracted skipped jobs from its counts, unless it is of release 0.4.0.
     const isSubtracted = skipped !== undefined && ops[0]?.skipped === true;
     if (isCounted.has(job) && !isSubtracted) unlisted[state] = Math.max(0, unlisted[state] - 1);
     if (!isAnnounced(client, job)) continue;
@@ -39,6 +39,6 @@ export async function readNotices(
 function isAnnounced(client: BrokerClient, { id, task, state, ops }: JobEntry): boolean {
   if (ops[0]?.skipped === true) return false;
   if (task === LOCAL_RUN_TASK) return readLocalOrder(requireStateDir(client), id)?.preset?.dryRun !== true;
-  // The pull of an image is only the first step of a Bencher job.
+  // Do not announce a successful image pull, because it is only the first stage of a Bencher job.
   return task !== PREPARE_TASK || state !== 'done';
 }

@@ -1,6 +1,8 @@
 /**
- * Detects when `idle` is due. This watch has its own feed of ends, because after a crash the broker reports ends again,
- * and those that are not counted yet differ from those that are not announced yet. No timer runs until a job has ended.
+ * Detects when the `idle` notice is due. No timer runs until a job has ended.
+ *
+ * This class has its own subscription to ended jobs, apart from the notifier's. After a crash each asks the broker for
+ * the jobs that it has missed, and the jobs not yet counted differ from the jobs not yet announced.
  */
 import type { BrokerClient } from '@reelhost/sdk';
 import { inspect, inspectPages } from '../../client/connect/connection.js';
@@ -12,7 +14,8 @@ import { EndFeed } from './end-feed.js';
 import { type NotifyHost, tryToStore } from './notify-host.js';
 
 /**
- * How often the counts are stored during a long batch, because after a crash the broker repeats only its latest ends.
+ * How often the counts are stored during a long batch. After a crash the broker reports only the most recently ended
+ * jobs again, so older ones would go uncounted.
  */
 const STORE_EVERY_MS = 5_000;
 
@@ -59,7 +62,7 @@ export class IdleWatch {
   async #poll(): Promise<void> {
     const timer = this.#timer;
     const isEmpty = await this.#feed.ask(isQueueEmpty);
-    // If the timer has changed, a newer end has scheduled its own poll.
+    // If the timer has changed, another job has ended during the query and has scheduled a new poll.
     if (this.#hasEnded || this.#timer !== timer) return;
     const notice = this.#rule.looked(isEmpty, performance.now());
     if (notice !== undefined || this.#hasUnstored) this.#store();

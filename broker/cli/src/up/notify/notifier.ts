@@ -1,8 +1,9 @@
 /**
- * Runs the command of `[notify]`. It is a client of the broker in the process of `up`, so it cannot delay or fail a job.
- * The broker pushes the ends, and only `unhealthy` needs a timer while nothing waits. Without the table it does nothing.
+ * Runs the command of `[notify]`, if that table exists. The notifier lives in the process of `up` and is only a client
+ * of the broker, so it cannot delay or fail a job. The broker pushes ended jobs, so while no notice is pending, only
+ * the checks for `unhealthy` need a timer.
  *
- * An end is stored as announced before its command starts, so a crash never repeats a notification.
+ * A job is stored as announced before the command starts, so a crash never repeats a notification.
  */
 import type { NotifyConfig } from '../../config/notify-table.js';
 import { type Ends, type Notice, NoticeQueue, nextWanted, noticeArguments, wantedEnds } from '../../core/notices.js';
@@ -68,7 +69,7 @@ export class Notifier {
     while (config !== undefined && !this.#stop.signal.aborted && this.#dueIn() !== null) await this.#announce(config);
     clearTimeout(deadline);
     if (config === undefined) return;
-    // Store the latest time, or each start would again read the ends that were left out.
+    // Store the time of the latest ended job, or each start would read the jobs that needed no notice again.
     if (this.#feed?.through !== this.#announced.through) this.#store();
     const givenUp = await this.#givenUp;
     if (givenUp !== undefined) await this.#run(config, givenUp, AbortSignal.timeout(GIVEN_UP_NOTICE_MS));
@@ -152,7 +153,10 @@ export class Notifier {
     if (reason !== undefined) this.host.log('warn', 'notify.failed', { reason });
   }
 
-  /** Stores what has been announced. If no end is waiting, `through` advances and replaces the list of keys. */
+  /**
+   * Stores which ended jobs have been announced. If no notice is pending, the time `through` advances to cover them
+   * all, and the list of their keys is emptied.
+   */
   #store(): void {
     const through = this.#feed?.through ?? 0;
     if (this.#queue.dueIn(performance.now()) === null && through > this.#announced.through)

@@ -8,13 +8,22 @@ import type { UpLog } from '../../client/state-dir/host-log.js';
 import type { PartPlan } from '../../config/part.js';
 import { MARK_VARIABLE } from './resident-process.js';
 
-/** Time for a stop to reach the engine, because a service manager kills the client once the host has exited. */
+/**
+ * Time for a stop request to reach the container engine before the host exits. After that exit, a service manager kills
+ * the `docker` or `podman` process that sends the request.
+ */
 const HANDOVER_MS = 600;
 
 export class ExecutorContainer {
-  /** Once this is set, send the client no signals, because its pid may be reused while the container stops. */
+  /**
+   * The `docker run` or `podman run` process has exited. Send it no more signals, because its pid may be reused while
+   * the container stops.
+   */
   hasClientExited = false;
-  /** The client has ended by itself, as with `-d`. The executor's next start does not stop this container either. */
+  /**
+   * The `run` process has exited by itself, as with `-d`, so its container is not stopped, now or at the executor's
+   * next start.
+   */
   isLeftAlone = false;
   readonly #detach = new AbortController();
 
@@ -26,7 +35,8 @@ export class ExecutorContainer {
 
   /** Returns the container of a plan, or undefined if its command does not run one. */
   static of(plan: PartPlan, stateDir: string, log: UpLog): ExecutorContainer | undefined {
-    // Drop the marker, or the client that stops the container would be killed as a leftover of the executor.
+    // Drop the resident executor's marker variable, or the process that stops the container would inherit it, and be
+    // killed as a leftover of the executor.
     const { [MARK_VARIABLE]: _mark, ...env } = plan.env;
     const command = { program: plan.file, argv: plan.args, cwd: plan.workingDir, env };
     const run = containerRunOf(command, { stateDir, kind: 'executor', id: plan.name });
@@ -38,7 +48,10 @@ export class ExecutorContainer {
     await this.#stop();
   }
 
-  /** Stops the container, unless its client has ended by itself. `exitCode` is null if the client was killed. */
+  /**
+   * Call it when the `docker run` or `podman run` process has exited. It stops the container, unless that process has
+   * exited by itself. `exitCode` is null if the process was killed.
+   */
   async clientExited(exitCode: number | null, wasAsked: boolean): Promise<void> {
     this.hasClientExited = true;
     this.isLeftAlone = !wasAsked && exitCode !== null;
@@ -47,7 +60,7 @@ export class ExecutorContainer {
     if (reason !== undefined) this.log('warn', 'up.container_may_run', { part: this.part, reason });
   }
 
-  /** From now on, a stop is only requested and not awaited. */
+  /** From now on, request the container's stop without waiting for the container to end. */
   detach(): void {
     this.#detach.abort();
   }

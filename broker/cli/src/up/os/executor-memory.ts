@@ -3,12 +3,15 @@ import { MemoryGauge, processesWithVariable, walkProcessTree } from '@reelhost/d
 import { processTable } from '@reelhost/daemon/platform';
 import { endGroup } from './signals.js';
 
-/** Marks an executor that has a memory limit. Its programs inherit it, even those that leave their group and parent. */
+/**
+ * The variable that marks an executor with a memory limit. The executor's programs inherit it, so they are found even
+ * if they leave its process group and lose their parent.
+ */
 export const MEASURED_VARIABLE = 'REELHOST_MEASURED';
 
 /**
- * Every so many polls, all processes are scanned. Other polls skip the pids that were found unrelated twice, although
- * such a pid may have been reused.
+ * One poll in this many scans all processes. The other polls skip the pids that were twice found not to belong to the
+ * executor, although such a pid may have been reused.
  */
 const FULL_SCAN_EVERY = 240;
 

@@ -1,7 +1,7 @@
 /**
- * Chooses the `TAY_SOCKET_PATH` of an executor that is not built in. Its wrapper may hide `/tmp`, so it gets its socket
- * in the runtime directory whenever that exists, and the persistent one otherwise. See
- * docs/adr/0028-a-lasting-socket.md.
+ * Chooses the `TAY_SOCKET_PATH` of an executor that is not built in. It gets a socket in the login's runtime directory
+ * whenever that exists, because a wrapper around the executor may hide `/tmp`. Otherwise it gets the persistent socket
+ * in `/tmp`. See docs/adr/0028-a-lasting-socket.md.
  */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';

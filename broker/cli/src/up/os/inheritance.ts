@@ -21,10 +21,11 @@ export function dropInheritance(): void {
   const threads = readdirSync('/proc/self/task');
   for (const thread of threads) attempt(() => setPriority(Number(thread), 0));
   runTool('ionice', '-c', '0', '-p', ...threads);
-  // BusyBox changes only the main thread, from which children inherit. Its chrt has no `-a` and no long options.
+  // Reset the scheduling policy. BusyBox's `chrt` has no long options and no `-a` (all threads), so fall back to
+  // changing only the main thread, from which children inherit.
   const policy = ['-o', '-p', '0', String(process.pid)];
   if (!runTool('chrt', '-a', ...policy)) runTool('chrt', ...policy);
-  // Add the CPUs of process 1 instead of all, which leaves out those that the administrator has isolated.
+  // Add the CPUs that process 1 may use, and not all CPUs, to leave out those that the administrator has isolated.
   const cpus = attempt(() => (cpuMask(readLimits(1)) | cpuMask(readLimits(process.pid))).toString(16));
   runTool('taskset', '-a', '-p', cpus ?? ALL_CPUS, String(process.pid));
   attempt(() => {

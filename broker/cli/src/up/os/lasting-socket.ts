@@ -18,9 +18,11 @@ import { isGranted } from '../../config/task-sandbox.js';
 export function lastingSocket(config: UpConfig, env: NodeJS.ProcessEnv): string | undefined {
   if (!config.broker.enabled || !belongsToLogin(config, env)) return undefined;
   const usual = lastingSocketFolder();
-  // Avoid a folder granted to a sandbox, which would see the sockets that the broker recreates after `/tmp` is emptied.
+  // Do not use a folder that a sandbox may access. If `/tmp` is emptied, the broker recreates its sockets there, and
+  // the sandbox would see them.
   if (!hasSpace(dirname(usual)) || isGranted(usual, config)) return undefined;
-  // If another user has taken the usual name, use the last host's folder, where waiting commands reconnect.
+  // If another user has taken the folder's usual name, reuse the previous host's folder, because waiting commands
+  // reconnect there.
   const last = notedAddress(config.stateDir)?.lasting?.socket;
   const folders = last === undefined ? [usual] : [usual, dirname(last)];
   try {

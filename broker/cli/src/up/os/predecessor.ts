@@ -37,7 +37,8 @@ export async function takeOver(config: UpConfig, log: UpLog): Promise<LifeLock> 
     new CommandError(ExitCode.alreadyRunning, `reelhost up is already running on ${stateDir} (process ${pid})`);
   for (let until = Date.now() + NAMED_WITHIN_MS; ; await wait(POLL_MS)) {
     if (file !== LOCAL_HOST) {
-      // A command that does not know of `state_dir` starts its host in the default one.
+      // Also stop an on-demand host in the default state directory, where a command that does not know of the
+      // configured `state_dir` starts it.
       const usual = defaultStateDir();
       if (usual !== stateDir && notedSocket(usual) === socket) await endOnDemandHost(usual, log);
       if (await endOnDemandHost(stateDir, log)) until = Date.now() + NAMED_WITHIN_MS;

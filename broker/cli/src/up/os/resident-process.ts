@@ -69,7 +69,7 @@ export class ResidentProcess {
     return { ...plan, args: plan.args.map(filled), env: { ...env, [MARK_VARIABLE]: this.#host + this.startId } };
   }
 
-  /** Kills what the process with this id has left behind, and waits until that is gone. */
+  /** Kills the programs that the executor's process `pid` has left behind, and waits until they are gone. */
   endPrograms(pid: number | undefined): Promise<void> {
     return endMarked(this.#host + this.startId, pid);
   }
@@ -111,7 +111,8 @@ function groupsLedBy(marked: readonly number[], table: ReturnType<typeof process
 }
 
 async function endMarked(mark: string, group?: number): Promise<void> {
-  // A dying process loses its variables before it closes its devices, so each one is remembered with its start time.
+  // Remember each process by its pid and start time, because a dying process stops showing the marker variable before
+  // it has closed its devices.
   const seen = new Map<number, string>();
   // Also kill the groups that marked processes lead, because `setproctitle` erases a worker's variables.
   const groups = new Set(group === undefined ? [] : [group]);

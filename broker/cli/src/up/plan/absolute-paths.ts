@@ -46,8 +46,8 @@ function absolute(name: string, value: string, from: string | undefined): string
   const [, scheme = '', path = ''] = /^(unix:\/\/)?(.*)$/s.exec(value) ?? [];
   const isPath = PATHS.includes(name) || (PROGRAMS.includes(name) && path.includes('/'));
   if (!isPath || path === '' || isAbsolute(path) || path.includes('://')) return value;
-  // Resolve links in `from` only for a path with `..`, which means the parent of a link's target. Any other path keeps
-  // the link, which may be changed before the next start.
+  // Resolve symbolic links in `from` only if the path contains `..`, because that leads to the parent of a link's
+  // target. For any other path keep the link, which may point elsewhere by the executor's next start.
   const needsTarget = from !== undefined && path.split('/').includes('..') && existsSync(from);
   return scheme + expandHome(path, needsTarget ? realpathSync(from) : from);
 }

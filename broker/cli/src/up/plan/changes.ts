@@ -8,8 +8,8 @@ import { changesBetween, type HostPlan } from './host-plan.js';
 import { requireStartable } from './part-check.js';
 
 /**
- * No check begins after this time. A check takes up to 20 s, and the command waits only a minute for its reply. Later
- * requests, such as `stop`, wait for the checks too.
+ * A reload begins no further check of a component after this time. One check takes up to 20 s, and the requesting
+ * command waits only a minute for its reply. Later requests, such as `stop`, also have to wait for the checks.
  */
 const BEGIN_CHECKS_WITHIN_MS = 30_000;
 

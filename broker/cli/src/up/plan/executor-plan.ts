@@ -203,7 +203,10 @@ function planCommands(host: Host): PartPlan[] {
   });
 }
 
-/** Returns the executor blocks, including the one that `[bencher]` implies. A block of that name adds to it. */
+/**
+ * Returns the `[[executor]]` blocks, including the one that `[bencher]` implies. If the owner has configured that
+ * executor too, the arguments of both are combined.
+ */
 function executorBlocks({ executor, bencher }: UpConfig): readonly ExecutorConfig[] {
   if (bencher?.enabled !== true) return executor;
   const { name, args } = bencherExecutor(bencher);
@@ -218,7 +221,8 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
   const base = planProcess(block, brokerName(name), host);
   const rules = {
     ...base.rules,
-    // Built-in executors choose the owner's socket beside a shared one themselves.
+    // Default to `auto` only for the owner's own programs, because built-in executors find the owner's socket
+    // themselves.
     private_socket: block.private_socket ?? (command === undefined ? undefined : ('auto' as const)),
     uses,
     exclusive,
@@ -294,7 +298,8 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
   const sandbox = sandboxOf(block, host.config);
   // Pass only the names of the variables with placeholders, because a value may hold a secret.
   const filled = Object.keys(block.env).filter((name) => /\{(?:uses|after)\./.test(block.env[name] ?? ''));
-  // The broker enforces the limit, so that a change needs no restart of the task. A foreign broker has no policy.
+  // Put `concurrency` into the broker's policy, so that changing it needs no restart of the task. An external broker
+  // gets no policy, so the task then enforces the limit itself.
   const isInPolicy = host.config.broker.enabled;
   const negatives = negativesOf(block.offer_args);
   return {
@@ -359,7 +364,7 @@ function planProcess(
     rules: { socket },
     env: {
       ...Object.fromEntries(Object.entries(defined(env)).filter(([name]) => keep(name))),
-      // Otherwise Python buffers its output when it is not a terminal.
+      // Without this variable, Python buffers its output when that is not a terminal.
       PYTHONUNBUFFERED: '1',
       REELHOST_LOG_FORMAT: 'json',
       REELHOST_STOP_GRACE_MS: String(block.stop_sec * 1_000),
@@ -373,7 +378,10 @@ function planProcess(
   };
 }
 
-/** Returns the executor's own socket, if it can have one. Otherwise the broker knows it by the name that SDKs send. */
+/**
+ * Returns the path of the executor's own socket, or undefined if the broker is external or the path is too long.
+ * Without such a socket, the broker recognises the executor by the name that its SDK sends.
+ */
 function socketOf(executor: string, { socket, loginSocket, broker }: UpConfig): string | undefined {
   const own = join(dirname(socket), digestOf(`${loginSocket ?? socket} ${executor}`).slice(0, 8));
   return broker.enabled && Buffer.byteLength(own) <= MAX_SOCKET_PATH_BYTES ? own : undefined;

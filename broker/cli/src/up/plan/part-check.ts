@@ -27,7 +27,7 @@ export async function checkParts(
   beginWithinMs = Number.POSITIVE_INFINITY,
 ): Promise<string[]> {
   const until = performance.now() + beginWithinMs;
-  // Check identical commands only once, such as the processes of one block.
+  // Check identical commands only once, such as those of several processes of one `[[executor]]` block.
   const kinds = new Map(
     plans.map((plan) => [JSON.stringify([plan.file, plan.args, plan.workingDir, plan.env['PATH']]), plan]),
   );

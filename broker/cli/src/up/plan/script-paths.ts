@@ -10,7 +10,10 @@ import { SHELL } from '../../config/shell-scripts.js';
 const INTERPRETER =
   /^(?:(?:python|pypy|ruby|perl|php|lua)[\d.]*|node|nodejs|tsx|ts-node|deno|bun|uv|go|java|elixir|julia|Rscript)$/;
 const SOURCE_FILE = /\.(?:py|[cm]?[jt]s|sh|rb|pl|php|lua|go|jar|exs|jl|R)$/;
-/** With these options the code is in the command itself, or the interpreter reloads it after an edit. */
+/**
+ * Matches the interpreter options with which no script needs tracking: the code is in the command itself, or the
+ * interpreter reloads it after an edit.
+ */
 const NO_SCRIPT_OPTION = /^(?:-[a-z]?c|-e|--eval|--watch|--watch-path|--hot)(?:=|$)/;
 const OPTION_WITH_VALUE = /^(?:-[rWX]|--require|--import|--loader)$/;
 const OPTION_WITHOUT_VALUE = /^(?:-[BOeux]+|--|--[^=]+=.*)$/;
