@@ -8,7 +8,7 @@
 const TICK_MS = 1_000;
 /** A gap between ticks of up to this length counts as a busy host, not as sleep. */
 const SLEEP_GAP_MS = 5_000;
-/** Node fires a longer timer at once. */
+/** The longest delay of a timer. Node fires a timer with a longer delay at once. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 export class AwakeClock {
@@ -42,8 +42,8 @@ export class AwakeClock {
       const sleptBefore = this.#sleptMs;
       const check = (): void => {
         const leftMs = dueAt - this.now();
-        // The clock can overrule the timer only after a sleep or a capped delay, so that a test can fake the timer
-        // alone.
+        // Wait again only if the host has slept or the delay was capped. Otherwise trust the timer, so that a test can
+        // fake timers without faking this clock.
         const isEarly = waitMs > MAX_TIMER_MS || this.#sleptMs > sleptBefore;
         if (isEarly && leftMs > 0) wait(leftMs);
         else run();

@@ -41,14 +41,17 @@ export interface JobView {
   readonly durability?: 'persistent';
 }
 
-/** What has ended since the last `jobs_ended`. The jobs of a session and the parts of a job are left out. */
+/**
+ * The jobs and sessions that have ended since the last `jobs_ended` message. It leaves out jobs that belong to a
+ * session or are parts of another job.
+ */
 export interface EndedJobs {
   readonly done: number;
   readonly failed: number;
   readonly cancelled: number;
   /**
-   * The ids of the first 32 jobs of each count above. Brokers up to 0.14.0 send the first 32 of all jobs, and the first
-   * failed one.
+   * The ids of the first 32 jobs that are done, the first 32 failed and the first 32 cancelled. Brokers up to 0.14.0
+   * send the first 32 of all jobs, and the first failed one.
    */
   readonly job_ids: readonly string[];
   /** The first 1,024 sessions that have closed. The counts above do not include sessions. */
@@ -223,8 +226,8 @@ export interface DependencyView {
   /** False if the dependency failed or was cancelled before an executor received it. */
   readonly started?: boolean;
   /**
-   * What another user of a shared socket has done to the dependency. `dependency` means that such a user was involved
-   * in a job that this dependency itself depends on.
+   * What another user of a shared socket has done to this dependency. The value `dependency` means that such a user was
+   * involved only indirectly, in a job that this one depends on.
    */
   readonly foreign?: 'submitted' | 'served' | 'cancelled' | 'dependency';
   /** The exact JSON text of the result. It is sent as a string, so that it adds no nesting levels to the message. */
@@ -242,7 +245,10 @@ export interface Execute extends Base<'execute'> {
   readonly timeout_ms: number;
   /** The job's timeout, if `timeout_ms` was cut to fit a 32-bit timer. `readPush` returns it as `timeout_ms`. */
   readonly full_timeout_ms?: number;
-  /** Set if a supervisor replaces the executor when work outlasts its timeout. Such work should keep its slot. */
+  /**
+   * Set if a supervisor replaces the executor when a job keeps running past its timeout. The executor should keep such
+   * a job's slot occupied.
+   */
   readonly timeout_enforced?: boolean;
   readonly attempt?: number;
   readonly queue?: string;
@@ -261,10 +267,13 @@ export interface Execute extends Base<'execute'> {
   readonly foreign?: boolean;
   /** The job may pin cached sources in its session. */
   readonly may_pin?: boolean;
-  /** For a step and its parts: the limit of its standard output, and the rules that it inherits. */
+  /**
+   * Set for a step and its parts: the limit of the step's standard output, and the rules that it inherits from its
+   * parent job.
+   */
   readonly step_rules?: Pick<TaskPolicy, 'ignore_pause' | 'cpu_priority'> & {
     readonly max_output_bytes?: number | undefined;
-    /** The step runs within an op, and that op flushes the files that the step writes into the session. */
+    /** The step runs within an op, and that op flushes to disk the files that the step writes into the session. */
     readonly session_flushed?: boolean | undefined;
     /** An id that is the same for each run of a step. The step's job id changes with each attempt of its parent. */
     readonly stable_id?: string | undefined;

@@ -9,7 +9,7 @@
  */
 export type Fault = 'peer' | 'host' | 'task' | 'none';
 
-/** One row of the table. */
+/** The properties of one error code. */
 export interface ErrorRow {
   readonly fault: Fault;
   /** The same request may succeed if it is sent again later. */

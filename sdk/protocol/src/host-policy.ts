@@ -49,21 +49,21 @@ export interface ExecutorPolicy extends TaskPolicy {
   /** The path of an additional broker socket. A peer that connects there counts as this executor. */
   readonly socket?: string | undefined;
   /**
-   * Gives `socket` mode 0600, even if the main socket is shared. `auto` does so only if the broker cannot look up
-   * users.
+   * Gives `socket` mode 0600, even if the main socket is shared. `auto` does so only if the broker cannot look up which
+   * user has connected.
    */
   readonly private_socket?: boolean | 'auto' | undefined;
   /** Overrides `max_silence_ms` of the executor's `hello`. */
   readonly max_silence_ms?: number | undefined;
   /** Caps the timeout of each job. */
   readonly timeout_ms?: number | undefined;
-  /** With `timeout_ms`: work that still runs this long after its job's timeout is overdue. */
+  /** How long a job may still run after its timeout before it counts as overdue. It applies only with `timeout_ms`. */
   readonly stop_ms?: number | undefined;
   /** Lowers `max_concurrency` of the executor's `hello`. */
   readonly max_concurrency?: number | undefined;
   /**
-   * The executor is being stopped, so its interruptions are not counted. It still receives the jobs of sessions, but of
-   * other jobs at most those that a running job waits for.
+   * The executor is being stopped, so interruptions of its jobs are not counted. It still receives the jobs of
+   * sessions. Any other job reaches it only if a running job waits for that job.
    */
   readonly draining?: boolean | undefined;
   /** The idle time after which the executor goes on standby: the supervisor stops it until its next job. */
@@ -76,15 +76,18 @@ export interface ExecutorPolicy extends TaskPolicy {
    */
   readonly standby_when_watched?: boolean | undefined;
   /**
-   * The executor flushes what the steps of its ops write into the session. The broker only passes this on to those
-   * steps.
+   * The executor flushes to disk the files that the steps of its ops write into the session. The broker only passes
+   * this fact on to those steps.
    */
   readonly flushes_steps?: boolean | undefined;
-  /** The supervisor restarts the executor, so the ops that it last listed wait for it while it is disconnected. */
+  /**
+   * While the executor is disconnected, the ops that it last listed wait for it, because the supervisor will restart
+   * it.
+   */
   readonly keeps_ops?: boolean | undefined;
   /**
-   * Marks a resident executor, whose process holds `uses` for its whole life. When this id changes, the broker forgets
-   * the executor's tasks and starts it once.
+   * An id that marks a resident executor, whose process holds the resources in `uses` for its whole life. When the id
+   * changes, the broker forgets the executor's tasks and starts the executor once.
    */
   readonly resident_id?: string | undefined;
   /** Identifies the current or next process of a resident executor. That process's hold ends when this id changes. */
@@ -99,7 +102,10 @@ export interface ExecutorPolicy extends TaskPolicy {
 /** How long an executor may take from its start until it registers a task. It may have to load a model first. */
 export const LOAD_WITHIN_MS = 300_000;
 
-/** The runtime id with which the supervisor watches the registry. By default any other subscriber keeps executors running. */
+/**
+ * The runtime id with which the supervisor watches the registry of executors. Any other client that watches the
+ * registry keeps executors from going on standby, unless they have `standby_when_watched`.
+ */
 export const SUPERVISOR_RUNTIME_ID = 'reelhost-up';
 
 /** The content of a policy file. */
@@ -113,7 +119,8 @@ export interface HostPolicy {
   /** Drains all executors. */
   readonly draining?: boolean | undefined;
   /**
-   * Lets a client's `passive_wait` start the jobs that the waiting job has submitted itself, as `stop --drain` needs.
+   * Makes an exception to a client's `passive_wait`: the jobs that the waiting job has submitted itself do start.
+   * `stop --drain` needs this.
    */
   readonly starts_own_jobs?: boolean | undefined;
 }
@@ -157,7 +164,10 @@ export function usesFault(uses: ResourceCounts, resources: ResourceCounts): stri
   return undefined;
 }
 
-/** Returns why a value is not a valid list of unit names, or undefined. The message follows the resource's name. */
+/**
+ * Returns why a value is not a valid list of unit names, or undefined. The caller puts the resource's name before the
+ * message.
+ */
 export function unitsFault(units: unknown): string | undefined {
   if (!Array.isArray(units) || units.length === 0 || units.length > MAX_NAMED_UNITS)
     return `must list 1 to ${MAX_NAMED_UNITS} units, such as ["0", "1"]`;

@@ -55,7 +55,10 @@ function orNull<T>(read: Reader<T>): Reader<T | null> {
   };
 }
 
-/** This type has a name so that the declaration file keeps the members' comments, which the JSON reference shows. */
+/**
+ * Makes the members of a reply optional. It is a named type so that the declaration file keeps the members' comments,
+ * which the JSON reference shows.
+ */
 type OptionalMembers<B extends Record<string, Reader<unknown>>> = {
   readonly [K in keyof B]?: Members<B>[K] | undefined;
 };

@@ -14,7 +14,7 @@ function shortHash(text: string): string {
   return id === ALL_ZERO ? `${'0'.repeat(31)}1` : id;
 }
 
-/** The job id that belongs to a `submission_id`. Neither task nor queue is part of it. */
+/** Derives the job id from a `submission_id` alone. The job's task and queue do not affect it. */
 export function submissionJobId(submissionId: string): string {
   return shortHash(`tay-submission-v1:${submissionId}`);
 }
@@ -31,7 +31,10 @@ export function isJobId(value: unknown): value is string {
 
 const PARTS = 'part-of:';
 
-/** The queue for a job's parts. They wait at that job's queue position, so that started work ends before later work. */
+/**
+ * Returns the name of the queue for a job's parts. The parts wait at that job's queue position, so that work which has
+ * started ends before later work.
+ */
 export function partsQueue(jobId: string): string {
   return `${PARTS}${jobId}`;
 }

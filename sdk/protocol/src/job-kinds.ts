@@ -8,7 +8,8 @@ import { hasCommandOrder } from './order-ids.js';
 export const LOCAL_RUN_TASK = 'reelhost.run.v1';
 /**
  * The task that checks a benchmark against this host and caches its image. It needs no resource and may be repeated. It
- * is a task of its own because a pull token can expire while the benchmark waits for the host.
+ * is separate from the benchmark's own task, because the token for pulling the image can expire while the benchmark
+ * waits for the host.
  */
 export const PREPARE_TASK = 'reelhost.benchmark.prepare.v1';
 /**
@@ -35,7 +36,10 @@ export function submitterOf(software: string | null): Submitter {
   return software.startsWith('reelhost-bridge/') ? 'bridge' : 'program';
 }
 
-/** The submitter of the jobs of a schedule that this connection declares. */
+/**
+ * Returns who counts as the submitter of a schedule's jobs, from the `software` of the client that declared the
+ * schedule.
+ */
 export function scheduleSubmitterOf(software: string | null): Submitter {
   const declarer = submitterOf(software);
   return declarer === 'cli' ? 'schedule' : declarer;
@@ -51,7 +55,7 @@ export function isBencherJob(task: string, queue: string): boolean {
   return queue === BENCHER_QUEUE && (task === BENCHMARK_TASK || task === PREPARE_TASK);
 }
 
-/** Whether a remote server may still ask for a job's result, so that only retention removes it. */
+/** Whether a remote server may still ask for a job's result. Only retention may remove such a job. */
 export function isRemoteWork(task: string, queue: string, sessionId: string | null): boolean {
   return sessionId !== null || isBencherJob(task, queue);
 }
@@ -70,8 +74,8 @@ export function attributesShowFault(attributes: object): boolean {
 }
 
 /**
- * Whether the error of a cancelled job says that it is an interrupted step, whose work a later attempt may continue.
- * That is so if its parent has stopped it, has timed out, or has ended its attempt without being cancelled.
+ * Whether a cancelled job's error marks it as an interrupted step, whose work a later attempt may continue. A step is
+ * interrupted if its parent job has stopped it, has timed out, or has ended its attempt without being cancelled.
  */
 export function isInterruptedStep(
   error: { readonly type?: string; readonly details?: unknown } | null | undefined,

@@ -8,10 +8,10 @@ export interface JobLabels {
   readonly name?: string | undefined;
 }
 
-/** The labels of a parsed request, where a missing one has no key. */
+/** The labels of a parsed request. A label that was not given is absent, never undefined. */
 export type GivenLabels = { readonly [Key in keyof JobLabels]: NonNullable<JobLabels[Key]> };
 
-/** Each key is required, so code that builds labels by hand stops compiling when one is added. */
+/** The labels with every key required, so that code which lists them by hand stops compiling when a label is added. */
 export type AllLabels = { readonly [Key in keyof Required<JobLabels>]: JobLabels[Key] };
 
 export function labelsOf({ name }: JobLabels): AllLabels {

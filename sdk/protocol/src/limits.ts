@@ -15,11 +15,11 @@ export interface JsonLimits {
   readonly maxIntegerDigits: number;
 }
 
-/** A frame's payload on a connection that asked for no extension. */
+/** The maximum size of a frame's payload on a Tay v1 connection. */
 export const MAX_FRAME_BYTES = 1_048_576;
-/** A frame's payload on a `reelhost.1` connection. */
+/** The maximum size of a frame's payload on a `reelhost.1` connection. */
 export const MAX_FRAME_BYTES_EXTENSION = 8_388_608;
-/** Unparsed bytes a connection may hold: twice a frame and two headers. */
+/** Returns how many unparsed bytes a connection may buffer: two frames with their headers. */
 export function maxBufferedBytes(maxFrameBytes: number): number {
   return 2 * maxFrameBytes + 8;
 }
@@ -28,7 +28,10 @@ export function maxBufferedBytes(maxFrameBytes: number): number {
 export const MAX_RESULT_BYTES = 65_536;
 /** `failed.error` as JSON text on a Tay v1 connection. */
 export const MAX_ERROR_BYTES = 8_192;
-/** `succeeded.result` as JSON text on a `reelhost.1` connection: 4 MiB and an envelope. */
+/**
+ * The maximum size of `succeeded.result` as JSON text on a `reelhost.1` connection: 4 MiB, plus space for the fields
+ * around the content.
+ */
 export const MAX_RESULT_BYTES_EXTENSION = 4_194_304 + 65_536;
 /** `failed.error` as JSON text on a `reelhost.1` connection. */
 export const MAX_ERROR_BYTES_EXTENSION = 65_536;
@@ -39,30 +42,35 @@ export const MAX_ERROR_TYPE_BYTES = 128;
 /** `args` of one job as JSON text on a Tay v1 connection. */
 export const MAX_ARGS_BYTES = 262_144;
 
-/** `args` of one job as JSON text on a `reelhost.1` connection: 4 MiB and an envelope. */
+/**
+ * The maximum size of a job's `args` as JSON text on a `reelhost.1` connection: 4 MiB, plus space for the fields around
+ * the content.
+ */
 export const MAX_ARGS_BYTES_EXTENSION = 4_194_304 + 65_536;
 
 /** The length of request, runtime, submission, declaration, reservation and execution ids. */
 export const MAX_ID_BYTES = 128;
-/** The `type` of a message. */
+/** The maximum length of a message's `type`. */
 export const MAX_TYPE_BYTES = 64;
-/** Task keys and queue names. */
+/** The maximum length of a task key or queue name. */
 export const MAX_KEY_BYTES = 255;
-/** `stderr` of `executor_exited`. */
+/** The maximum length of `stderr` in `executor_exited`. */
 export const MAX_EXIT_STDERR_BYTES = 4096;
-/** Task keys in one `register_tasks` or `unregister_tasks`. */
+/** The maximum number of task keys in one `register_tasks` or `unregister_tasks`. */
 export const MAX_TASKS_PER_MESSAGE = 256;
 /** The largest `max_concurrency` that an executor may declare in `hello`. */
 export const MAX_CONCURRENCY = 65_535;
-/** Requests of one connection that wait for their reply. */
+/** How many requests of one connection may wait for their replies. */
 export const MAX_OUTSTANDING_REQUESTS = 64;
-/** The number of simultaneous connections to one socket that a broker accepts at least, unless configured lower. */
+/**
+ * A broker accepts at least this many simultaneous connections to one socket, unless it is configured to accept fewer.
+ */
 export const MAX_CONNECTIONS = 128;
 /** Bytes of a Unix socket path that every supported system accepts. */
 export const MAX_SOCKET_PATH_BYTES = 100;
 /**
  * The suffix that turns a shared socket's path into that of the owner's socket. The longest path plus this suffix still
- * fits the 103 bytes of macOS.
+ * fits the 103 bytes that macOS allows for a socket's path.
  */
 export const OWNER_SOCKET_SUFFIX = '.me';
 
@@ -81,7 +89,7 @@ export const MAX_CRON_BYTES = 256;
 
 /** The highest `priority`. Its negative is the lowest. */
 export const MAX_PRIORITY = 1_000_000;
-/** Job ids in `after`. */
+/** The maximum number of job ids in the option `after`. */
 export const MAX_DEPENDENCIES = 1_024;
 /** The length of the option `cwd`. */
 export const MAX_CWD_BYTES = 4_096;
@@ -89,37 +97,37 @@ export const MAX_CWD_BYTES = 4_096;
 export const MAX_STEP_NAME_BYTES = 128;
 /** The length of the option `name`. */
 export const MAX_JOB_NAME_BYTES = 255;
-/** Entries of `uses`. */
+/** The maximum number of resources in the option `uses`. */
 export const MAX_USED_RESOURCES = 32;
-/** Units of one resource. */
+/** The maximum number of units of one resource. */
 export const MAX_RESOURCE_COUNT = 1_000_000;
-/** Named units of one resource. */
+/** The maximum number of named units of one resource. */
 export const MAX_NAMED_UNITS = 256;
-/** Entries of `hold.waiters`. */
+/** The maximum number of entries in `hold.waiters`. */
 export const MAX_HOLD_WAITERS = 1_024;
 /** The longest `hello.max_silence_ms`: a day. */
 export const MAX_SILENCE_MS = 86_400_000;
 
 /** The length of `hello.software`. */
 export const MAX_SOFTWARE_BYTES = 128;
-/** Entries of `hello.resume`. */
+/** The maximum number of entries in `hello.resume`. */
 export const MAX_RESUME_ENTRIES = 1_024;
 /** `declarations.<task>.attributes` as JSON text. */
 export const MAX_ATTRIBUTES_BYTES = 16_384;
-/** Entries of `declarations.<task>.idempotent_ops`. */
+/** The maximum number of entries in `declarations.<task>.idempotent_ops`. */
 export const MAX_TASK_OPS = 256;
 /** `open_session.labels` as JSON text. */
 export const MAX_LABELS_BYTES = 4_096;
-/** Job ids in one `watch`. */
+/** The maximum number of job ids in one `watch` request. */
 export const MAX_WATCHED_JOBS = 1_024;
 /** The prefix of a string in a job's arguments that stands for a secret. The secret's name follows it. */
 export const SECRET_PREFIX = 'reelhost-secret:';
 /**
- * The entries of `enqueue.secrets`. The limit exceeds the number of URLs in one remote message, which may restore a
- * whole workspace.
+ * The maximum number of entries in `enqueue.secrets`. It exceeds the number of URLs that fit into one message from a
+ * gateway, because such a message may restore a whole workspace.
  */
 export const MAX_SECRETS = 16_384;
-/** All of `enqueue.secrets` together: names and values. */
+/** The maximum total size of the names and values in `enqueue.secrets`. */
 export const MAX_SECRETS_BYTES = 4_194_304;
 /** `progress.progress` as JSON text. */
 export const MAX_PROGRESS_BYTES = 4_096;
@@ -143,7 +151,7 @@ export const JSON_LIMITS_EXTENSION: JsonLimits = { ...JSON_LIMITS, maxValues: Nu
 
 /** The limits of one value inside a Tay v1 message. They leave one level and ten values for the message itself. */
 export const VALUE_LIMITS: JsonLimits = { ...JSON_LIMITS, maxDepth: 32, maxValues: 9_990 };
-/** The same on a `reelhost.1` connection. */
+/** The limits of one value inside a `reelhost.1` message. */
 export const VALUE_LIMITS_EXTENSION: JsonLimits = { ...JSON_LIMITS_EXTENSION, maxDepth: 32 };
 
 /**
@@ -154,13 +162,13 @@ export const TAY_VALUE_LIMITS: JsonLimits = { ...VALUE_LIMITS, maxDepth: 31 };
 
 /** The limits of requests that a broker can change. */
 export interface RequestLimits {
-  /** Request, runtime, submission, declaration, reservation and execution ids. */
+  /** The maximum length of request, runtime, submission, declaration, reservation and execution ids. */
   readonly maxIdBytes: number;
-  /** Task keys and queue names. */
+  /** The maximum length of a task key or queue name. */
   readonly maxNameBytes: number;
   readonly maxTasksPerMessage: number;
   readonly maxConcurrency: number;
-  /** Arguments of a schedule. The broker checks those of `enqueue` itself. */
+  /** The maximum size of a schedule's arguments. The broker checks the arguments of `enqueue` itself. */
   readonly maxArgsBytes: number;
   readonly defaultTimeoutMs: number;
   readonly maxTimeoutMs: number;
@@ -186,11 +194,11 @@ export const REQUEST_LIMITS: RequestLimits = {
   maxSessionGraceMs: MAX_CLOSE_GRACE_MS,
   maxCancelWaitMs: MAX_CANCEL_WAIT_MS,
 };
-/** The same on a `reelhost.1` connection. */
+/** The default limits of requests on a `reelhost.1` connection. */
 export const REQUEST_LIMITS_EXTENSION: RequestLimits = {
   ...REQUEST_LIMITS,
   maxArgsBytes: MAX_ARGS_BYTES_EXTENSION,
   maxTimeoutMs: MAX_JOB_TIMEOUT_MS_EXTENSION,
 };
-/** Entries in `leftovers` of `succeeded`. */
+/** The maximum number of entries in `succeeded.leftovers`. */
 export const MAX_LEFTOVER_PERIODS = 16;

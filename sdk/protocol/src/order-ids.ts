@@ -1,6 +1,7 @@
 /**
- * Marks the ids of jobs that have a command order in the state directory. Other jobs then need no disk access, and an
- * executor can distinguish a lost order from a job that never had one. The marker grants nothing without the file.
+ * Puts a marker into the id of each job that has an order in the state directory. Nobody then needs to search the disk
+ * for the order of an unmarked job, and an executor can tell a lost order from a job that never had one. The marker
+ * alone grants no rights.
  */
 
 /** The suffix that marks a job id. The 80 bits before it are random. */
@@ -16,8 +17,8 @@ export function withOrderMark(jobId: string): string {
 }
 
 /**
- * The prefix of the id of a schedule's order, which each firing copies. Such an id is not a valid job id, so nobody can
- * enqueue it.
+ * The prefix of the id under which a schedule's order is stored. Each firing copies that order. Such an id is not a
+ * valid job id, so nobody can enqueue a job with it.
  */
 export const SCHEDULE_ORDER_PREFIX = 'schedule-';
 

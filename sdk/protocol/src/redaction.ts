@@ -29,7 +29,7 @@ const PEM =
 
 const SECRET_NAME =
   '(?:[A-Za-z0-9_.-]*(?:token|secrets?|password|passwd|passphrase|credentials?|signature|api[-_]?key|private[-_]?key|access[-_]?key|cookie|authorization)|(?:[A-Za-z0-9_.]*[-_])?sig)';
-/** A member's name with its colon, and the quote, brace or bracket its value begins with. */
+/** Matches the name of a JSON member that holds a secret, up to the quote, brace or bracket that opens its value. */
 const SECRET_MEMBER = new RegExp(String.raw`(?<![A-Za-z0-9_.-])${SECRET_NAME}(\\*)"\s*[:,]\s*(\\*"|[[{])`, 'gi');
 const SECRET_ASSIGNMENT = new RegExp(
   String.raw`(?<![A-Za-z0-9_.-])(${SECRET_NAME}(?:=|%3[dD]))((?:[^\s"'&;,<>\\)%]|%(?!26))+)`,

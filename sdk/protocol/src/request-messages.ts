@@ -49,11 +49,11 @@ export interface Hello extends Base<'hello'> {
   readonly after_results?: boolean;
   /** The job that has started this client, and so waits for the jobs that the client watches. */
   readonly within_job?: string;
-  /** The wait of `within_job` has a time limit, so it never counts as part of a deadlock. */
+  /** The job `within_job` waits only for a limited time, so its wait never counts as part of a deadlock. */
   readonly timed_wait?: boolean;
   /**
-   * The wait of `within_job` does not make a queued job start during a pause or a stop. The policy's `starts_own_jobs`
-   * makes an exception.
+   * A queued job does not start during a pause or a stop merely because the job `within_job` waits for it. The policy's
+   * `starts_own_jobs` makes an exception.
    */
   readonly passive_wait?: boolean;
   /** The running job for which this client enqueues and retries jobs, even if it does not wait. Default: `within_job`. */
@@ -66,7 +66,9 @@ export interface Hello extends Base<'hello'> {
 /** The declaration of one task. */
 export interface TaskDeclaration {
   readonly attributes: RawJson;
-  /** The only values of `args.op` that the executor serves; null for all that no other executor lists. */
+  /**
+   * The only values of `args.op` that the executor serves. With null it serves every op that no other executor lists.
+   */
   readonly ops: readonly string[] | null;
   readonly sessions: 'host' | 'pinned';
   readonly idempotent: boolean;
@@ -88,7 +90,10 @@ export interface EnqueueOptions extends GivenLabels {
   /** UTC milliseconds; the past means now. */
   readonly run_at?: number;
   readonly retries: number;
-  /** Set if `retries` was given although it is the broker's default. It then overrides the task's `retries`. */
+  /**
+   * Set if the request named a value for `retries` that equals the broker's default. That value then still overrides
+   * the task's `retries`.
+   */
   readonly explicit_retries?: boolean;
   /** From `timeout` (seconds) or `timeout_ms`. */
   readonly timeout_ms: number;
@@ -116,7 +121,7 @@ export interface EnqueueOptions extends GivenLabels {
   readonly parent?: string;
   /** Extension: the step's name, unique within one attempt of `parent`. */
   readonly step?: string;
-  /** Extension: stands for whatever defines a step's work besides its task and arguments. */
+  /** Extension: a digest of whatever defines a step's work besides its task and arguments. */
   readonly fingerprint?: string;
 }
 
@@ -162,16 +167,22 @@ export interface ProgressReport extends ReportedFacts {
   readonly detail?: string;
   /** The work is suspended. Its time limit stops counting until a report arrives without this field. */
   readonly held?: boolean;
-  /** From now on the job only waits for other jobs, and frees its slot and resources. Repeat it every few seconds. */
+  /**
+   * From now on the job only waits for other jobs, and frees its slot and resources. The executor must repeat this
+   * report every few seconds.
+   */
   readonly coordinating?: boolean;
   /**
-   * With `coordinating`: the job is doing work of its own, so no exclusive job may start. Each such period has a new
-   * integer.
+   * With `coordinating`: the job is doing work of its own for a while, so no exclusive job may start. The executor
+   * sends a new integer for each such period of work.
    */
   readonly busy?: number;
   /** Frames that an encode has written. */
   readonly frame?: number;
-  /** Set by the broker, with `coordinating`: what holds up the job's own work or all its parts. Completes "waiting for". */
+  /**
+   * Set by the broker, with `coordinating`: what blocks the job's own work or all its parts. The text completes the
+   * phrase "waiting for".
+   */
   readonly waiting?: string;
 }
 
@@ -182,8 +193,8 @@ interface ExecutionRef {
 
 interface OutcomeRef extends ExecutionRef {
   /**
-   * Extension: work of the job still runs. It keeps its slot and resources until the report is repeated without this
-   * field.
+   * Extension: the job has its outcome, but some of its work still runs. The job keeps its slot and resources until the
+   * report is repeated without this field.
    */
   readonly working?: boolean;
 }
@@ -228,7 +239,7 @@ export interface FailureReport {
   readonly final?: boolean;
   /** Extension: further facts about the failure, as an object of at most 16 KiB. */
   readonly details?: RawJson;
-  /** Set by clients that stopped because of `cancel_execution`. */
+  /** Set by an executor that has stopped the job because of `cancel_execution`. */
   readonly cancelled?: boolean;
 }
 
@@ -281,7 +292,7 @@ export type Request =
       readonly if_waiting?: boolean;
       readonly cancel_id?: string;
       readonly undelivered?: boolean;
-      /** The name of an undelivered step that has not become a job. */
+      /** With `undelivered`: the name of the step whose output could not be passed on, if that step has no job. */
       readonly step?: string;
     })
   | Schedule
@@ -304,14 +315,17 @@ export type Request =
   /** `data` is base64. `offset` counts the bytes that the execution has printed before, on both streams. */
   | (Base<'output'> &
       ExecutionRef & { readonly stream: 'stdout' | 'stderr'; readonly offset: number; readonly data: string })
-  /** Only tasks whose key begins with the prefix are shown; an empty one shows all. */
+  /** Subscribes to the executors and their tasks. Only tasks whose key begins with `task_prefix` are shown. */
   | (Base<'watch_registry'> & { readonly task_prefix: string })
   | (Base<'retry'> & { readonly job_id: string })
   | (Base<'set_priority'> & { readonly job_id: string; readonly priority: number })
   | (Base<'remove'> & { readonly job_id: string })
   /** Repeating the request with the same `submission_id` creates no second job. */
   | (Base<'run_schedule'> & { readonly schedule_id: string; readonly submission_id: string | undefined })
-  /** `since`, in UTC ms, adds the jobs that have ended from then on and are still in the broker's memory. */
+  /**
+   * Subscribes to the ends of jobs. With `since`, in UTC ms, the broker also reports the jobs that have ended from then
+   * on and are still in its memory.
+   */
   | (Base<'watch_ends'> & { readonly since: number | undefined; readonly missed_since?: number | undefined })
   | Base<'reload_policy'>
   /** Reserves resources for a client's own work. Waiting jobs show `name` as their blocker. */

@@ -16,7 +16,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   days: 86_400_000,
 };
 const LATEST_MS = 8_640_000_000_000_000;
-/** Schedules in one page, as in Tay. */
+/** The default number of schedules in one page, as in Tay. */
 const DEFAULT_PAGE = 50;
 const MAX_PAGE = 100;
 
@@ -24,7 +24,7 @@ function invalid(message: string): RequestResult {
   return refuse('invalid_schedule', message);
 }
 
-/** Minutes east of UTC of `UTC`, `Z`, `±HH` or `±HH:MM`; undefined when it is none of these. */
+/** Converts `UTC`, `Z`, `±HH` or `±HH:MM` to an offset in minutes east of UTC. Returns undefined for any other text. */
 export function timezoneOffsetMinutes(timezone: string): number | undefined {
   if (timezone === 'UTC' || timezone === 'Z') return 0;
   const match = /^([+-])(\d\d)(?::(\d\d))?$/.exec(timezone);

@@ -1,6 +1,6 @@
 /**
- * Reads and writes the order of one op, which is the `args` of every job that a bridge enqueues for a session executor.
- * See "Behind the gateway" in docs/reference/local-protocol.md.
+ * Reads and writes session orders. A session order is the request to run one op, and forms the `args` of every job that
+ * a bridge enqueues for a session executor. See "Behind the gateway" in docs/reference/local-protocol.md.
  *
  * The bridge writes the order as text, so that the op's own arguments and the session's spec arrive byte for byte.
  */
@@ -16,7 +16,7 @@ export function jobTypeOfTask(task: string): string | undefined {
   return /^reelbolt\.(.+)\.v1$/.exec(task)?.[1];
 }
 
-/** An order as its executor reads it. */
+/** The request to run one op, as its executor reads it. */
 export interface SessionOrder {
   /** Name of the op, e.g. `stage`. */
   readonly op: string;

@@ -14,7 +14,7 @@ import { isForeign, type Owned, ownershipFault, ownUser } from './ownership.js';
 
 /** The facts about the host on which the socket's path depends. */
 export interface SocketPathHost {
-  /** @deprecated Not read: the environment is an argument of its own. */
+  /** @deprecated This field is ignored. Pass the environment as a separate argument. */
   readonly env?: Environment;
   readonly uid: number;
   /** The user's home directory, if there is one. */
@@ -63,7 +63,9 @@ const THIS_HOST = {
   },
 };
 
-/** The home directory of the user database, because `HOME` differs between a shell, cron and sudo. */
+/**
+ * Returns the home directory from the system's user database, because `HOME` differs between a shell, cron and sudo.
+ */
 function homeFolder(env: Environment): string | undefined {
   try {
     return userInfo().homedir;
@@ -148,8 +150,8 @@ export function socketFolderFault(folder: string): string | null {
 /**
  * Returns null if a client may trust this socket, otherwise the reason. `socket` describes the opened socket.
  *
- * A socket for a group (0660) may belong to another user if root gave that user the folder. Then only root may write in
- * the folders above.
+ * A socket for a group (0660) may belong to another user if root gave that user the folder. Such a socket is trusted
+ * only if nobody but root can write to the folders above that folder.
  */
 export function socketFault(path: string, socket: Stats): string | null {
   if (!socket.isSocket()) return `${path} is not a socket`;

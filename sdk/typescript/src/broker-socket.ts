@@ -15,7 +15,7 @@ const O_PATH = 0o10000000;
 const HAS_DESCRIPTOR_PATHS = process.platform === 'linux' && existsSync('/proc/self/fd');
 const EXECUTOR_SOCKET = /\/tay\/[0-9a-f]{8}$/;
 
-/** Begins to connect. @throws BrokerError as {@link dialError} makes it */
+/** Begins to connect to the broker. @throws BrokerError with one of the codes of {@link dialError} */
 export function connectToBroker(named: string): Socket {
   try {
     const path = ownersPath(lastingPath(named));
@@ -37,8 +37,8 @@ export function connectToBroker(named: string): Socket {
 }
 
 /**
- * Falls back to the persistent path of an executor's socket if a logout has removed the usual one. The broker also
- * serves that socket under the same name in `/tmp/tay-<uid>`.
+ * Returns an executor's socket path, or its copy in `/tmp/tay-<uid>` if a logout has removed the usual socket. The
+ * broker listens at both paths.
  */
 function lastingPath(path: string): string {
   if (!EXECUTOR_SOCKET.test(path) || existsSync(path)) return path;
@@ -48,8 +48,9 @@ function lastingPath(path: string): string {
 }
 
 /**
- * Returns the path of the owner's socket if `path` is shared and this user is the owner, because the broker recognises
- * its owner there. The broker creates the owner's socket first, so this function checks it last.
+ * Returns the path of the owner's socket if `path` is a shared socket and this user is the owner, because the broker
+ * recognises its owner there. It checks the shared socket first, because the broker creates the owner's socket before
+ * the shared one.
  */
 function ownersPath(path: string): string {
   if ((lstatSync(path).mode & 0o022) === 0) return path;

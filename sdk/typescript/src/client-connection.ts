@@ -57,7 +57,7 @@ export interface RequestOptions extends RequestKind {
   readonly extraMs?: number | undefined;
   /** The job that the request is about; default: its field `job_id`. */
   readonly jobId?: string | undefined;
-  /** The broker chooses the job, so the reply may name another one. */
+  /** The broker chooses the job's id, so the reply may name a job other than `jobId`. */
   readonly acceptsOtherJob?: boolean | undefined;
   /** Receives a successful reply before the next message is read. The request's promise resolves only later. */
   readonly onReply?: ((reply: Envelope) => void) | undefined;
@@ -80,7 +80,7 @@ interface Waiting extends Outgoing {
 
 /** A client's connection. */
 export class ClientConnection implements LinkOwner {
-  /** The terms of the current or last connection. */
+  /** The broker's version and limits on the current or last connection. */
   terms: ConnectionTerms = IDLE_TERMS;
   readonly #options: ConnectionOptions;
   readonly #owner: ConnectionOwner;
@@ -98,7 +98,8 @@ export class ClientConnection implements LinkOwner {
     this.#options = options;
     this.#owner = owner;
     const { connectTimeoutMs = 0 } = options;
-    // The link must not hang up on a handshake for which the caller still waits.
+    // Give the handshake at least the caller's connect timeout, so that the link does not hang up while the caller
+    // still waits.
     const handshakeMs = Math.max(LINK_TIMING.handshakeMs, connectTimeoutMs <= MAX_TIMER_MS ? connectTimeoutMs : 0);
     this.#link = new Link(options.socketPath, this, { ...LINK_TIMING, handshakeMs });
   }
@@ -173,7 +174,7 @@ export class ClientConnection implements LinkOwner {
   requireSteps(what: string): void {
     this.requireExtension(what);
     const { brokerVersion = '' } = this.terms;
-    // The scripted broker of the conformance suite is no release, and reports 0.0.0.
+    // Accept version 0.0.0, which the conformance suite's scripted broker reports.
     if (!this.isUp || brokerVersion === '0.0.0' || !isOlderThan(brokerVersion, '0.5')) return;
     throw new BrokerError(
       'not_supported',
@@ -181,7 +182,7 @@ export class ClientConnection implements LinkOwner {
     );
   }
 
-  /** From now on only a request keeps the process alive. */
+  /** From now on the connection keeps the process alive only while a request awaits its reply. */
   unref(): void {
     this.#link.unref();
   }
@@ -217,8 +218,8 @@ export class ClientConnection implements LinkOwner {
 
   up(): void {
     const { extension, maxOutstandingRequests: limit } = this.terms;
-    // A broker with the extension delays only its replies to long polls. So long polls never take the last of the
-    // outstanding requests that it allows.
+    // Limit only the long polls on a `reelhost.1` connection, because the broker answers all other requests without
+    // delay. Keep one of the broker's outstanding requests free for those others.
     const window =
       extension && limit > 1 ? { all: Number.POSITIVE_INFINITY, longPoll: limit - 1 } : { all: limit, longPoll: limit };
     this.#perform(this.#requests.linkUp(window));
@@ -353,6 +354,6 @@ function isDialFailure(reason: unknown): boolean {
 }
 
 function startTimer(waiting: Waiting, ms: number = waiting.limitMs): void {
-  // A limit beyond what a timer can count means no limit.
+  // Cap the delay at the longest that a timer supports, which in practice means no limit.
   waiting.timer = setTimeout(waiting.late, Math.min(ms, MAX_TIMER_MS));
 }

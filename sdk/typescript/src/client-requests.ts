@@ -37,8 +37,8 @@ export interface EnqueueRequest extends JobTerms {
   /** The step's name. One attempt of `parent` can use a name once. */
   readonly step?: string | undefined;
   /**
-   * A digest of whatever defines a step's work besides `task` and `args`. The broker compares it together with them
-   * before it replays the step.
+   * A digest of whatever defines a step's work besides `task` and `args`. The broker replays the step only if all three
+   * are unchanged.
    */
   readonly fingerprint?: string | undefined;
   readonly task: string;
@@ -95,7 +95,8 @@ export function hasTerms(request: JobTerms): boolean {
 }
 
 /**
- * Returns the options that need the extension. It omits default values, so that such a request works with any broker.
+ * Returns the options that need a `reelhost.1` broker. It omits default values, so that a request with only defaults
+ * works with any broker.
  */
 function termFields(request: Omit<EnqueueRequest, 'task' | 'args'>): MessageFields {
   const { priority, after, runIf, uses, exclusive, cwd, umask, parent, step, fingerprint } = request;

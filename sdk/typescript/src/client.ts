@@ -55,21 +55,30 @@ export interface ClientOptions {
   /** Name and version, for the broker's log. */
   readonly software?: string | undefined;
   /**
-   * The running job that waits for whatever this client watches. If such a wait can never end, `inspect` `job` of the
-   * awaited job says why in `waiting.endless`. A broker before 0.5.0 ignores it. The awaited job starts
-   * also during a pause or a stop that lets the running job finish.
+   * The id of the running job that waits for the jobs that this client watches. The watched jobs then start even during
+   * a pause or a stop that lets the running job finish. If the wait can never end, inspecting the watched job shows why
+   * in `waiting.endless`. A broker before 0.5.0 ignores this option.
    */
   readonly withinJob?: string | undefined;
-  /** The wait of `withinJob` has a time limit, so it never counts as endless. A broker before 0.7.0 ignores it. */
+  /**
+   * The job `withinJob` waits only for a limited time, so its wait never counts as endless. A broker before 0.7.0
+   * ignores this option.
+   */
   readonly timedWait?: boolean | undefined;
-  /** The wait of `withinJob` starts no job during a pause or a stop. A broker before 0.8.0 ignores it. */
+  /**
+   * A watched job does not start during a pause or a stop merely because the job `withinJob` waits for it. A broker
+   * before 0.8.0 ignores this option.
+   */
   readonly passiveWait?: boolean | undefined;
   /**
    * The running job that submits through this client. `stop --drain` finishes the submitted jobs if that job waits for
    * them. Default: `withinJob`, or else `REELHOST_JOB_ID`.
    */
   readonly fromJob?: string | undefined;
-  /** The parent process, if it is a shell of `withinJob`. A broker before 0.8.0 ignores it. */
+  /**
+   * The pid of the client's parent process, if that is a shell within the job `withinJob`. A broker before 0.8.0
+   * ignores this option.
+   */
   readonly shellPid?: number | undefined;
   /**
    * Receives the client's events. By default, a line is printed on standard error if no executor serves a job's task.
@@ -125,7 +134,7 @@ export interface HoldRequest {
   readonly units?: Readonly<Record<string, readonly string[]>> | undefined;
   /** The hold ends after this time unless it is extended. */
   readonly timeoutMs: number;
-  /** If the answer is not `held`, later jobs queue behind this client, as long as it repeats the request. */
+  /** If the resources are not granted, later jobs queue behind this client for as long as it repeats the request. */
   readonly waits?: boolean;
   /**
    * A number for each piece of work that waits, oldest first. Each keeps its own queue position while it is listed, and
@@ -196,7 +205,7 @@ export class BrokerClient implements ConnectionOwner {
     return client;
   }
 
-  /** The terms of the current connection. */
+  /** The broker's version and limits on the current connection. */
   get terms(): ConnectionTerms {
     return this.#connection.terms;
   }
@@ -222,7 +231,8 @@ export class BrokerClient implements ConnectionOwner {
     const known = this.#jobs.has(jobId);
     const watched = this.#jobs.watched(jobId);
     let accepted = watched;
-    // The reply to a step may name an earlier job, and that job's outcome follows at once.
+    // If the broker replays a step, its reply names an earlier job. Watch that job at once, because its outcome follows
+    // directly after the reply.
     const onReply = (reply: Envelope): void => {
       const named = reply.value('job_id');
       if (typeof named !== 'string' || named === jobId) return;
@@ -274,9 +284,9 @@ export class BrokerClient implements ConnectionOwner {
    * Cancels a job.
    * - With `waitMs`, the reply waits for the executor to end the job.
    * - With `ifWaiting`, a broker from 0.3.0 on refuses to cancel a running job.
-   * - With `undelivered`, a client with `withinJob` reports that it cannot pass on the output of a step of that job. A
-   * broker from 0.7.0 on then does not let that job's attempt succeed. `step` names such a step if it has no job. The
-   * attempt can then still succeed by requesting that step again.
+   * - `undelivered` reports that this client cannot pass on the output of a step of the job `withinJob`. A broker from
+   *   0.7.0 on then does not let that job's attempt succeed. If the step never became a job, `step` gives its name. The
+   *   attempt can then still succeed by requesting that step again.
    * @throws BrokerError `cancel_rejected` …
    */
   async cancel(
@@ -293,7 +303,7 @@ export class BrokerClient implements ConnectionOwner {
     const fields = { job_id: jobId, if_waiting: ifWaiting, undelivered, step, cancel_id: randomJobId() };
     const longPoll = (waitMs ?? 0) > 0;
     if (longPoll && !this.#connection.canLongPoll) {
-      // A long poll would have to wait for other requests, so cancel at once and wait afterwards.
+      // No further long poll can be sent now, so cancel without waiting, and wait for the job's end afterwards.
       const now = readCancel(await this.#connection.request('cancel', fields, REPEATABLE));
       if (now.stopped !== false) return now;
     }
@@ -371,8 +381,8 @@ export class BrokerClient implements ConnectionOwner {
 
   /**
    * Holds resources for work that is not a job, or extends the hold. The call never waits for the resources. The state
-   * `wanted` means that they are still held, but a job waits for them. After a reconnect, call `hold` or `release`
-   * again.
+   * `wanted` means that this client still holds them, but a job waits for them. After a reconnect, call `hold` or
+   * `release` again.
    * @throws BrokerError `unknown_message` from a broker before 0.3.0
    */
   async hold(request: HoldRequest): Promise<HoldReply> {

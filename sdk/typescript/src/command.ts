@@ -97,7 +97,8 @@ export async function runCommand(
   if (child.pid === undefined) {
     guard.stop();
     const [error] = (await once(child, 'error')) as [NodeJS.ErrnoException];
-    // Another host may have the program. A missing `cwd` gives the same code, but would be missing there too.
+    // Blame this host for a missing program, because another host may have it. A missing `cwd` gives the same error
+    // code, but would be missing on another host too.
     const isHostFault = cwd === undefined || existsSync(cwd);
     throw new TaskError('command_failed', `${name} cannot be started: ${error.code ?? error.message}`, {
       ...(isHostFault && { details: { notStarted: true } }),
@@ -127,7 +128,8 @@ export async function runCommand(
       });
     const isRead = await withinDrain(closed);
     const { stdout, stderr, isTooLong } = output();
-    // Interrupt the job only if its handler fails, because the handler may have sent the signal or have a fallback.
+    // A shutdown may have ended the program. Interrupt the job only if its handler then fails, because the handler may
+    // have sent the signal itself or have a fallback.
     if (!isTooLong && endedByStopSignal(program, { exitCode: code, signal: ended }))
       await interruptIfStopping(signal, 'on_failure');
     signal.throwIfAborted();
@@ -181,7 +183,7 @@ class Ending {
   async finish(): Promise<string[]> {
     const until = performance.now() + LEFTOVER_GRACE_MS;
     const left = await this.#tree.wait(() => {
-      // The tree calls this function only while it still has a process.
+      // `ProcessTree.wait` calls this function only while some process is still running.
       this.hadLeftovers = true;
       return this.#phase !== 'running' || performance.now() > until;
     });
@@ -229,7 +231,8 @@ function collect(
 async function withinDrain(closed: Promise<unknown>): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<boolean>((resolve) => {
-    // After a blocked event loop, the timer fires first. One turn then reads the pipes, and the next one closes them.
+    // Wait two more turns of the event loop after the timeout. If the loop was blocked, the timer fires first, and it
+    // takes one turn to read the pipes and another to close them.
     timer = setTimeout(() => setImmediate(() => setImmediate(resolve, false)), DRAIN_MS);
   });
   const isInTime = await Promise.race([closed.then(() => true), late]);

@@ -108,7 +108,10 @@ function clip(text: string, characters: number): string {
   return clean.length <= characters ? clean : `${toWellFormed(clean.slice(0, characters - 1))}…`;
 }
 
-/** Leaves out details that are too large or not JSON, so that the failure itself arrives. */
+/**
+ * Returns an error's details for the failure report. It leaves out details that are too large or not JSON, so that the
+ * report can still be delivered.
+ */
 function detailsOf(thrown: TaskError): { details?: JsonObject } {
   if (thrown.details === undefined) return {};
   let text: string;
@@ -131,7 +134,7 @@ export function describeFailure(thrown: unknown, extension: boolean, maxBytes: n
   try {
     return describe(thrown, extension, maxBytes);
   } catch (error) {
-    // A getter may throw. The job must end all the same.
+    // A getter of the thrown value may throw too. Report a substitute error, because the job must still end.
     return describe(new TypeError(`the failure of the task cannot be described: ${error}`), extension, maxBytes);
   }
 }

@@ -46,9 +46,12 @@ interface AbortRules {
   readonly onStuck: StuckPolicy;
 }
 
-/** A report is replaced after it has been suspected this many times of making the broker close the connection. */
+/**
+ * After a report has been suspected this many times of making the broker close the connection, a `result_invalid`
+ * failure replaces it.
+ */
 const MAX_UNREADABLE = 2;
-/** How long a job may wait here for a slot, in milliseconds. Then another executor can have it. */
+/** How long a job may wait for a slot in this executor before it is returned to the broker, in milliseconds. */
 const WAITING_MS = 100;
 /** A report that was refused for now is sent again after this time, in milliseconds. */
 const RESEND_AFTER_MS = 1_000;
@@ -74,8 +77,8 @@ export class ExecutorRuns {
   /** Maps the request id of each unanswered report to its execution id. */
   readonly #reports = new Map<string, string>();
   /**
-   * Counts, by execution id, how often a report was the oldest without a reply when the broker could not read our
-   * bytes.
+   * Counts, by execution id, how often a report was the oldest unanswered one when the broker closed the connection
+   * over unreadable data.
    */
   readonly #unreadable = new Map<string, number>();
   readonly #abort: AbortRules;
@@ -136,8 +139,9 @@ export class ExecutorRuns {
   }
 
   /**
-   * Forgets the pending replies of a connection that has ended. If the broker closed it over unreadable bytes, the
-   * oldest unanswered report is suspected, because such a report must not be resent for ever.
+   * Forgets the pending replies of a connection that has ended. If the broker closed it over unreadable data, the
+   * oldest unanswered report is the suspected cause. A report that is suspected repeatedly is replaced, so that it is
+   * not resent for ever.
    */
   disconnected(reason: unknown): void {
     this.#output.disconnected();
@@ -186,7 +190,8 @@ export class ExecutorRuns {
     const order = this.#orders.get(executionId);
     const definition = order === undefined ? undefined : this.tasks.get(order.task);
     if (order === undefined || definition === undefined) {
-      // The task was removed while the job waited for a slot. The table must finish its current step first.
+      // The task was removed while the job waited for a slot. Refuse the job in a microtask, because the execution
+      // table's current effects must be performed first.
       queueMicrotask(() => this.perform(this.table.finished(executionId, notServed('the task was withdrawn'))));
       return;
     }
@@ -248,8 +253,8 @@ export class ExecutorRuns {
     if (!this.#outlet.mayReport()) return;
     this.#output.flush(execution.executionId);
     if (report.type === 'interrupted' && !this.limits.extension) {
-      // Plain Tay v1 has no such message; disconnecting has the same effect. The table must finish its current step
-      // first.
+      // Tay v1 has no `interrupted` message, but disconnecting has the same effect. Settle the execution in a
+      // microtask, because the execution table's current effects must be performed first.
       queueMicrotask(() => this.perform(this.table.settled(execution.executionId)));
       return;
     }

@@ -19,8 +19,9 @@ export interface ExecutorOptions {
   /** Default: the path of `resolveSocketPath`. */
   readonly socketPath?: string | undefined;
   /**
-   * Default: its name under `reelhost up`, else `worker-<pid>`. After a lost connection, this process finds its jobs and
-   * pinned sessions again under this name. A new process with the same name starts with none.
+   * The name by which the broker knows the executor. Default: its configured name under `reelhost up`, else
+   * `worker-<pid>`. After a lost connection, this process finds its jobs and pinned sessions again under this name. A
+   * new process with the same name starts without those jobs and sessions.
    */
   readonly runtimeId?: string | undefined;
   /**
@@ -29,8 +30,8 @@ export interface ExecutorOptions {
    */
   readonly isSuccessor?: boolean | undefined;
   /**
-   * Jobs that run at the same time; default 1. A broker with the extension sends at most 1,024, because no more can be
-   * resumed.
+   * How many jobs run at the same time; default 1. A reelhost broker sends at most 1,024, because an executor cannot
+   * resume more after a reconnect.
    */
   readonly maxConcurrency?: number | undefined;
   readonly mode?: 'worker' | 'embedded' | undefined;
@@ -65,7 +66,7 @@ export interface Executor {
   /** Resolves when the executor is stopped; rejects when the broker refuses it for good. */
   readonly finished: Promise<void>;
   /**
-   * The terms of the current or last connection: the broker's version, its limits, the folder of all session
+   * What the broker announced on the current or last connection: its version, its limits and the folder of all session
    * directories.
    */
   readonly terms: ConnectionTerms;

@@ -1,4 +1,7 @@
-/** Remembers each job's failed run for as long as something, such as a branch of its handler, refers to it. */
+/**
+ * Remembers each job's failed run, so that the run can be told when a later attempt begins. A run is remembered only
+ * while something, such as unfinished asynchronous code of its handler, refers to it.
+ */
 import type { Run } from './run.js';
 
 export class FailedRuns {

@@ -25,9 +25,9 @@ export interface ConnectionTerms {
   readonly maxFrameBytes: number;
   readonly maxResultBytes: number;
   readonly maxErrorBytes: number;
-  /** Requests that may wait for their reply. */
+  /** How many requests may wait for their replies. */
   readonly maxOutstandingRequests: number;
-  /** Task keys in one message. */
+  /** The maximum number of task keys in one message. */
   readonly maxTasksPerMessage: number;
   /** The longest timeout that a job may name. */
   readonly maxTimeoutMs?: number;
@@ -39,7 +39,7 @@ export interface ConnectionTerms {
   readonly maxOutputBytes?: number | undefined;
   /** Whether a report may say that work of its job still runs. */
   readonly acceptsWorking?: boolean | undefined;
-  /** The executions the broker still wants; undefined without the extension. */
+  /** The executions in `hello.resume` that the broker still wants. Undefined for a broker without `reelhost.1`. */
   readonly wanted: ReadonlySet<string> | undefined;
 }
 

@@ -1,6 +1,6 @@
 /**
  * Ends a job as interrupted before its executor's grace period is over. At a shutdown, a service manager signals the
- * job's programs together with their executor, so their end says nothing about the job.
+ * job's programs together with their executor, so a program that exits then does not show that the job has failed.
  */
 import { basename } from 'node:path';
 
@@ -24,7 +24,7 @@ export type InterruptWhen = 'now' | 'on_failure';
 /** Each job's interrupt function. The key is its abort signal, which reaches all code that starts a program for it. */
 const interrupters = new WeakMap<AbortSignal, (when: InterruptWhen) => boolean>();
 
-/** Whether a program has ended as the signals of a shutdown would end it. */
+/** Whether a program's exit code or signal looks as if a shutdown's signal has ended it. */
 export function endedByStopSignal(program: string, { exitCode, signal }: ProgramExit): boolean {
   if (signal === 'SIGTERM' || signal === 'SIGHUP' || exitCode === TERMINATED) return true;
   return exitCode === FFMPEG_SIGNALLED && basename(program) === 'ffmpeg';

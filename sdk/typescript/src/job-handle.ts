@@ -15,9 +15,9 @@ export interface CancelReply {
 export interface JobHandle {
   /** For a replayed step, the id of the job that an earlier attempt made. */
   readonly jobId: string;
-  /** The job as it was when it was accepted; undefined for an attached one. */
+  /** The job as it was when the broker accepted it. Undefined for a handle from `attach`. */
   readonly job: JobInfo | undefined;
-  /** The id already belonged to a job of the session with another definition. This handle follows that job. */
+  /** True if the session already had a job with this id but another definition. The handle then follows that job. */
   readonly conflict: boolean;
   /**
    * Resolves when the job has ended. Rejects with `BrokerError` only when the outcome cannot be known: `not_found`,

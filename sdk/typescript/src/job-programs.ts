@@ -1,7 +1,7 @@
 /**
- * Tracks the programs that one job starts with `run`. They may outlive a job that succeeds. After any other end they
- * get a grace period and are then terminated, and no more can start. The resulting rejections must not end the
- * executor.
+ * Tracks the programs that one job starts with `run`. They may outlive a job that succeeds. If the job ends in any
+ * other way, they get a grace period and are then terminated, and no more can start. Their `run` calls then reject,
+ * which must not crash the executor.
  */
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,9 +10,9 @@ import { hasCause } from './core/error-causes.js';
 import { TaskError } from './errors.js';
 
 /**
- * One in this many refused calls of `run` is delayed, because a loop that retries every error would otherwise block the
- * event loop. The delayed call also fires the signal of an attempt that has a successor, so that a loop which watches
- * the signal ends.
+ * One in this many refused calls of `run` is delayed, because a handler that retries every error in a loop would
+ * otherwise block the event loop. If a later attempt of the job has begun, the delayed call also fires the old
+ * handler's abort signal, so that a loop which checks the signal ends.
  */
 const REFUSALS_PER_PAUSE = 100;
 const REFUSAL_PAUSE_MS = 10;
@@ -23,8 +23,8 @@ class JobEnded extends TaskError {}
 /** The calls of `run` of one job. */
 export class JobPrograms {
   /**
-   * The controller of the handler's signal. After a failure it fires only when a program must be ended or refused, so
-   * that other work, such as a `fetch`, can go on.
+   * The controller of the handler's abort signal. After the handler has failed, the signal fires only when a program
+   * must be ended or refused, so that other work, such as a `fetch`, can go on.
    */
   readonly #controller: AbortController;
   /** Each running program, by a promise that resolves when it is gone. */
@@ -69,7 +69,10 @@ export class JobPrograms {
     return returned;
   }
 
-  /** Call this after a success. It waits up to `waitMs` for the programs without `keepDaemons`, and ends none. */
+  /**
+   * Waits up to `waitMs` for the programs without `keepDaemons`, and ends none of them. Call it once the handler has
+   * succeeded.
+   */
   async leave(waitMs: number): Promise<void> {
     this.#phase = 'ending';
     if (waitMs <= 0) return;
@@ -103,8 +106,9 @@ export class JobPrograms {
   }
 
   /**
-   * Refuses to start a program, and returns a signal that has fired. If a later attempt has begun, it is at first not
-   * the handler's own signal, because that could trigger a cleanup that removes the later attempt's files.
+   * Refuses to start a program, and returns an abort signal that has fired. If a later attempt of the job has begun,
+   * the first refusals use a separate signal. Firing the handler's own signal could trigger a cleanup that removes the
+   * later attempt's files.
    */
   #refuse(name: string): AbortSignal {
     const { signal } = this.#controller;
@@ -124,7 +128,7 @@ export class JobPrograms {
   }
 }
 
-/** Makes the error, and lets the process survive if nobody catches it. */
+/** Creates the error for a job that has ended, and keeps it from crashing the process if nobody catches it. */
 function jobEnded(): JobEnded {
   process.off('unhandledRejection', ignoreJobEnded).on('unhandledRejection', ignoreJobEnded);
   return new JobEnded('cancelled', 'the job has ended; await each run() in its handler');

@@ -102,7 +102,7 @@ export class JobWatches {
   #answered(reply: Envelope): void {
     const unknown = reply.value('unknown');
     for (const jobId of Array.isArray(unknown) ? unknown : []) {
-      // A repeated `enqueue` is on its way and will make the job known.
+      // Do not fail a job that has an unanswered `enqueue`, because that request will make it known to the broker.
       if (this.#jobs.get(String(jobId))?.enqueuing === 0) {
         this.fail(String(jobId), new BrokerError('not_found', 'the broker does not know this job'));
       }

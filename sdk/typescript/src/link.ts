@@ -1,8 +1,9 @@
 /**
  * Drives one connection to a broker: socket, frames and timers. core/link-machine.ts decides what to do next.
  *
- * Small messages of one turn leave in one write, and a backlog leaves as fast as the broker reads. If the broker breaks
- * the protocol, the link disconnects and dials again. A stopped link must not keep the process alive.
+ * Small messages from one turn of the event loop are sent in one write, and a backlog is sent as fast as the broker
+ * reads. If the broker breaks the protocol, the link disconnects and dials again. A stopped link must not keep the
+ * process alive.
  */
 import type { Socket } from 'node:net';
 import {
@@ -143,7 +144,7 @@ export class Link {
         this.#hangUp();
         return;
       case 'wakeIn':
-        // The owner may have stopped the link during an earlier effect of this step.
+        // The `LinkOwner` may have stopped the link while it handled an earlier effect of the same input.
         if (this.phase === 'ended') return;
         clearTimeout(this.#timer);
         this.#timer = setTimeout(() => this.input({ type: 'rang' }), effect.ms);
@@ -163,7 +164,7 @@ export class Link {
       path = resolveSocketPath(this.#explicitPath);
       socket = connectToBroker(path);
     } catch (reason) {
-      // The machine must finish its current step first.
+      // Report the failure in a microtask, because the state machine's current effects must be performed first.
       queueMicrotask(() => this.input({ type: 'lost', reason }));
       return;
     }
@@ -195,7 +196,7 @@ export class Link {
     this.#socket = undefined;
     this.#outbox = new Outbox();
     if (socket === undefined) return;
-    // Written bytes still leave, but a peer that does not read them cannot keep the process alive.
+    // Let the bytes already written be sent, but do not let a peer that never reads them keep the process alive.
     socket.end();
     socket.destroySoon();
     socket.unref();

@@ -33,15 +33,15 @@ import { STOPPING_GRACE_MS } from './run.js';
 import { sessionTask } from './session-task.js';
 import { type TaskDefinition, type TaskHandler, taskDeclaration, taskDefinition } from './task-definition.js';
 
-/** How many quick jobs may wait here for a slot. */
+/** How many quick jobs the broker may send ahead, to wait in this executor for a free slot. */
 const PREFETCH = 32;
 /** How long running jobs may go on after `stop`, in milliseconds. */
 export const DEFAULT_STOP_GRACE_MS = 10_000;
 /** How long a handler may take to end after its abort signal, in milliseconds. */
 export const DEFAULT_ABORT_GRACE_MS = 10_000;
 /**
- * How long `stop` waits, after the jobs have ended, for the broker to accept all reports, in milliseconds. A shorter
- * grace period shortens this wait too, and a restart waits longer.
+ * How long `stop` waits, after the jobs have ended, for the broker to accept all reports, in milliseconds. The wait is
+ * shorter if the stop's grace period is shorter, and longer if the executor stops in order to restart.
  */
 const REPORT_GRACE_MS = 1_000;
 
@@ -68,7 +68,7 @@ export class LocalExecutor implements Executor, LinkOwner {
   readonly #event: EventListener;
   readonly #abortGraceMs: number;
   readonly #runs: ExecutorRuns;
-  /** Registrations that must be answered before the link is up. */
+  /** The ids of the registration requests that the broker must answer before the executor is ready. */
   readonly #preparing = new Set<string>();
   readonly #link: Link;
   readonly #started = new Deferred<void>();
@@ -156,7 +156,7 @@ export class LocalExecutor implements Executor, LinkOwner {
     tasks.clear();
     if (this.#link.phase === 'up') this.#sendTaskKeys('unregister_tasks', withdrawn);
     this.#runs.perform(table.stopCoordinators());
-    // Only the end of this process can end a stuck handler, so nothing waits for one.
+    // Do not wait for handlers that ignore their abort signal, because only the end of this process can end them.
     await this.#until(() => table.unfinished === stuck.size, graceMs);
     interrupt();
     await this.#until(() => table.unfinished === stuck.size, Math.min(this.#abortGraceMs, STOPPING_GRACE_MS) + 100);
@@ -190,8 +190,8 @@ export class LocalExecutor implements Executor, LinkOwner {
   #sendRemoval(key: string): void {
     const { tasks, limits } = this.#runs;
     this.#sendTaskKeys('unregister_tasks', [key]);
-    // Without an empty registration, removing the last task looks like a stop, during which the broker keeps the
-    // executor's ops.
+    // After removing the last task, register an empty list. Otherwise the broker would assume that the executor is
+    // stopping, and keep its ops reserved for it.
     if (tasks.size === 0 && limits.extension)
       this.#link.send(encode('register_tasks', this.#requestId(), { tasks: [] }));
   }

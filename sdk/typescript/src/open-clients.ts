@@ -6,7 +6,10 @@
 /** A client that is connected, or reconnects. */
 export interface OpenClient {
   unref(): void;
-  /** Whether somebody waits for a push. A request keeps the process alive by its own timer. */
+  /**
+   * Whether the program waits for a message that the broker pushes. Requests do not count, because their timers keep
+   * the process alive anyway.
+   */
   isAwaited(): boolean;
 }
 

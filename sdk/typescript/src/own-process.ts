@@ -25,15 +25,21 @@ function pidNamespace(): string | undefined {
   }
 }
 
-/** The environment of a guard. After the death of this process, the broker keeps its resources until the guard ends. */
+/**
+ * Returns the environment that marks a guard as belonging to this process. If this process dies, the broker keeps this
+ * process's resources reserved until the guard has ended.
+ */
 export function guardEnvironment(): { REELHOST_OWNER: string } {
   return { REELHOST_OWNER: `${ownInstanceId()}:` };
 }
 
-/** A value of `REELHOST_OWNER` for one program. Its descendants inherit it, also when they leave its group. */
+/**
+ * Returns a new marker, which is the value of `REELHOST_OWNER` for one program. The program's descendants inherit it,
+ * even if they leave its process group.
+ */
 export function nextProgramMarker(keepDaemons: boolean): string {
   programs += 1;
-  // A daemon's marker has a prefix, because the broker keeps a dead executor's resources as long as the marker of any
-  // process begins with that executor's id.
+  // Prefix a daemon's marker, so that the daemon blocks no resources. The broker keeps a dead executor's resources
+  // reserved while the marker of any process begins with that executor's id.
   return `${keepDaemons ? 'daemon:' : ''}${ownInstanceId()}:${programs}:`;
 }

@@ -40,10 +40,11 @@ export async function runWithProcess(executor: Executor, event: EventListener): 
     isStoppedByInput = true;
     stop();
   };
-  // In a worker thread, `process.stdin` is an empty stream of its own.
+  // Watch standard input only in the main thread, because a worker thread's `process.stdin` is a separate, empty
+  // stream.
   const isWatched = process.getBuiltinModule('node:worker_threads').isMainThread && (isHandedOver || isPipe(0));
-  // Hand over only under `up`, because elsewhere the program may read its standard input. A read that has already begun
-  // needs the descriptor too.
+  // Hand standard input over to a shell only under `reelhost up`, because elsewhere the program may want to read it.
+  // Also keep it if the program has already begun to read.
   if (isWatched && hostSettings().name !== undefined && process.stdin.readableFlowing === null) handOverStdin();
   process.on('SIGTERM', stop).on('SIGINT', stop);
   // Ignore SIGHUP under `up`, where there is no terminal to lose. systemd sends it along with SIGTERM, and it would
@@ -58,7 +59,7 @@ export async function runWithProcess(executor: Executor, event: EventListener): 
   try {
     executor.start().catch(() => undefined);
     await executor.finished;
-    // `reelhost status` shows the last line of an executor that has exited.
+    // Log the reason last, because `reelhost status` shows the last line of an executor that has exited.
     if (isStoppedByInput) event('executor.input_ended', {});
   } finally {
     process.off('SIGTERM', stop).off('SIGINT', stop).off('SIGHUP', ignore);
@@ -87,8 +88,9 @@ function ignoreRepeatedInterrupt(): void {
 }
 
 /**
- * Puts /dev/null on standard input, so that no child blocks on the supervisor's pipe. Node cannot duplicate a
- * descriptor, so a shell watches the pipe from now on, and `process.stdin` ends with it. Without a shell nothing changes.
+ * Puts /dev/null on standard input, so that no child process blocks on reading the supervisor's pipe. Node cannot
+ * duplicate a descriptor, so a shell inherits the pipe and watches it. `process.stdin` ends when that shell sees the
+ * pipe close. If there is no shell, this function changes nothing.
  */
 function handOverStdin(): void {
   const shell = spawn('/bin/sh', ['-c', READ_TO_END, 'reelhost-stdin'], {
@@ -102,7 +104,8 @@ function handOverStdin(): void {
   // /dev/null becomes descriptor 0, because `open` returns the lowest free number.
   openSync('/dev/null', 'r');
   isHandedOver = true;
-  // The stream still takes its descriptor for a pipe, and libuv aborts the process if it must poll /dev/null.
+  // Stop `process.stdin` from reading. It still treats descriptor 0 as a pipe, and libuv aborts the process if it must
+  // poll /dev/null.
   process.stdin._read = () => undefined;
   shell.once('exit', (code) => code === 0 && process.stdin.push(null));
 }

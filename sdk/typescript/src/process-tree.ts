@@ -1,6 +1,6 @@
 /**
- * Finds and signals the processes of a program: its process group, and every process that has its marker in the
- * environment. Where processes cannot be listed, the group stands for its members.
+ * Finds and signals the processes of a program: its process group, and every process that has the program's marker
+ * (`REELHOST_OWNER`) in its environment. Where processes cannot be listed, only the process group is used.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { type ListedProcess, listProcesses, orElse } from './process-list.js';
@@ -20,8 +20,8 @@ export class ProcessTree {
   readonly #ownGroups: Set<number>;
 
   /**
-   * The leader of `group` must also lead a session. With `keepDaemons`, a process outside the group counts only if it
-   * descends from the group within that session.
+   * The leader of the process group `group` must also lead a Unix session. With `keepDaemons`, a process outside the
+   * group counts only if it descends from the group and is still in that session.
    */
   constructor(group: number, marker: string, keepDaemons = false) {
     this.#group = group;
@@ -43,7 +43,8 @@ export class ProcessTree {
   async wait(isOver: () => boolean): Promise<string[]> {
     for (let wasEmpty = false; ; await wait(wasEmpty ? 1 : POLL_INTERVAL_MS)) {
       const names = [...new Set(this.#members().map(({ name }) => name))];
-      // One scan is not enough: a process has no environment for a moment while it starts a program.
+      // Require two empty scans in a row, because a process shows no environment for a moment while it starts a
+      // program.
       if (names.length === 0 ? wasEmpty : isOver()) return names.slice(0, MAX_NAMES_SHOWN);
       wasEmpty = names.length === 0;
     }
@@ -69,8 +70,8 @@ export class ProcessTree {
   }
 
   /**
-   * Whether a process descends from the program's group within its session, as a command under `timeout` does. A daemon
-   * does not, because it has another session or is an orphan.
+   * Whether a process descends from the program's process group and is still in its Unix session, like a command under
+   * `timeout`. False for a daemon, which has another session or is an orphan.
    */
   #isStep({ group, session = this.#group, parent }: ListedProcess, all: readonly ListedProcess[]): boolean {
     if (session !== this.#group) return false;

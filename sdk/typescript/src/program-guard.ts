@@ -45,6 +45,7 @@ export interface ProgramGuard {
 }
 
 /**
+ * Creates a guard, which kills the watched process groups when this process ends.
  * @param sweeper URL and arguments of a module whose `sweep(markersByGroup, ...args)` does the killing instead. Its
  * optional `onGroupChange(leader, marker)` is called for each `watch`, and without a marker for each `release`.
  */

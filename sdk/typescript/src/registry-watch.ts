@@ -53,7 +53,8 @@ export class RegistryWatch {
     const updates = this.#updates;
     void this.#connection.request('watch_registry', {}, { repeatable: false }).then(
       (reply) => {
-        // Drop the reply if a push has arrived meanwhile. A push in the same read is newer, but is handled first.
+        // Drop the reply if a push has been handled meanwhile. A push that arrives right after the reply is newer, but
+        // is handled before this callback runs.
         if (this.#updates === updates) this.push(readRuntimes(reply));
       },
       (error: unknown) => this.#event('watch_registry.failed', { reason: String(error) }),

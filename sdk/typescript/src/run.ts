@@ -74,7 +74,7 @@ const REASONS: Readonly<Record<AbortCause, readonly [string, string]>> = {
   stopping: ['cancelled', 'the executor is stopping'],
 };
 
-/** Whether the job's report frees more than its slot. */
+/** Whether the job holds resources or the whole host, in addition to its slot. */
 export function holdsResources(order: Execute): boolean {
   return order.uses !== undefined || order.exclusive === true;
 }
@@ -89,11 +89,11 @@ export class Run {
   #cause: AbortCause | undefined;
   #cancelDeadline: (() => void) | undefined;
   #deadlineAt = 0;
-  /** What is left of the time limit while the work is held. */
+  /** What is left of the time limit while the job is suspended (`held` in a progress report). */
   #heldLeftMs: number | undefined;
   #progressTimer: NodeJS.Timeout | undefined;
   #progress: ProgressReport | undefined;
-  /** The latest progress report, if the work has ever been held. `repeatHold` sends it again after a reconnect. */
+  /** The latest progress report, if the job has ever been suspended. `repeatHold` sends it again after a reconnect. */
   #sinceHeld: ProgressReport | undefined;
   #leftovers: Succeeded['leftovers'];
   #programs: JobPrograms | undefined;
@@ -133,8 +133,8 @@ export class Run {
     if (this.#programs !== undefined) {
       // A program that was not awaited may still be writing the result.
       if (this.#hasSucceeded()) await this.#programs.leave(holdsResources(this.#order) ? LEFTOVER_GRACE_MS : 0);
-      // End the programs before a failure is reported, so that whatever reacts to it does not meet them. The check is
-      // repeated because the job may have been cancelled during the wait above.
+      // End the job's programs before reporting a failure, so that they no longer run when a retry or cleanup starts.
+      // Check for success again, because the job may have been cancelled during the wait above.
       if (!this.#hasSucceeded()) await this.#programs.end(FAILED_GRACE_MS);
     }
     this.#end(this.#withLeftovers(report));
@@ -144,7 +144,7 @@ export class Run {
     return report.type === 'succeeded' && this.#leftovers ? { ...report, leftovers: this.#leftovers } : report;
   }
 
-  /** Delivers the outcome before the job's programs have ended. */
+  /** Sends the job's outcome early, while its programs still run. */
   #decide(): void {
     if (this.#outcome === undefined || this.#ended) return;
     this.#isDecided = true;
@@ -162,7 +162,7 @@ export class Run {
     this.#cancelDeadline = awakeClock.after(ms, () => this.abort('timeout'));
   }
 
-  /** Pauses or resumes the time limit. It does not count while the work is held, neither here nor at the broker. */
+  /** Stops or resumes the job's timeout. Time in which the job is suspended does not count, here or at the broker. */
   #hold(isHeld: boolean): void {
     const leftMs = this.#heldLeftMs;
     if (isHeld === (leftMs !== undefined)) return;
@@ -186,7 +186,8 @@ export class Run {
   abort(cause: AbortCause): void {
     if (this.#cause !== undefined || this.#ended) return;
     if (!this.#isDecided && cause !== 'not_wanted') this.#decide();
-    // The programs of a handler that has succeeded may be meant to keep running, so these causes do not end them.
+    // Once the handler has succeeded, ignore a timeout or an unwanted report, because its programs may be meant to keep
+    // running.
     if (this.#hasSucceeded() && (cause === 'timeout' || cause === 'not_wanted')) return;
     this.#cause = cause;
     const [code, message] = REASONS[cause];
@@ -207,8 +208,8 @@ export class Run {
   }
 
   /**
-   * Handles a program that a shutdown may have ended, and returns whether that affects the job. It does not once the
-   * handler has ended, or if the executor is not stopping.
+   * Handles a program that a shutdown may have ended, and returns whether the job is affected. The job is affected only
+   * while its handler runs and the executor is stopping.
    */
   #interrupt(when: InterruptWhen): boolean {
     if (this.#handlerEnd !== undefined || this.#hooks.isStopping?.() !== true) return false;
@@ -292,9 +293,11 @@ export class Run {
     if (this.#progressTimer === undefined) this.#flushProgress();
   }
 
-  /** Tells the broker after a reconnect whether the work is still held, because the job could otherwise time out. */
+  /**
+   * Tells the broker after a reconnect whether the job is still suspended, because the job could otherwise time out.
+   */
   repeatHold(): void {
-    // An early outcome may have been lost with the connection too.
+    // Send an early outcome again too, because it may have been lost with the connection.
     if (this.#isDecided) this.#decide();
     if (this.#sinceHeld !== undefined && !this.#ended) this.#hooks.progress(this.#sinceHeld);
   }

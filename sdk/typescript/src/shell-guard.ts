@@ -77,11 +77,11 @@ export interface ShellGuard {
 
 /**
  * Starts a shell that reads a pipe from this process, and kills the program if the pipe closes before `stop`. Call this
- * before the program starts. Until `watch`, the guard finds the program and its group by the marker. In an image
- * without a shell, programs run unguarded.
+ * before the program starts. Until `watch` is called, the guard finds the program and its process group by `marker` in
+ * the program's environment. In an image without a shell, programs run unguarded.
  *
  * With `keepDaemons`, a command under `timeout` survives if a cancel has ended its parent, because it then looks like a
- * daemon. In the Go SDK it also survives if the job's program is `timeout` itself.
+ * daemon. In the Go SDK such a command also survives if the job's program is `timeout` itself.
  */
 export function startGuard(marker: string): ShellGuard {
   const shell = spawn('/bin/sh', ['-c', GUARD_SCRIPT, 'reelhost-guard'], {

@@ -29,7 +29,10 @@ export interface TaskContext {
   readonly priority?: number | undefined;
   /** The submitter's working directory, if it sent one. Resolve relative paths in the arguments against it. */
   readonly cwd?: string | undefined;
-  /** True if the job may pin cached sources in its session. Only for a task with the attribute `knowsPins`. */
+  /**
+   * True if the job may pin cached sources in its session, which means linking them instead of copying them. It is set
+   * only for a task with the attribute `knowsPins`.
+   */
   readonly mayPin?: boolean | undefined;
   /** Set for a step of another job: what it inherits from that job, as the broker has sent it. */
   readonly stepRules?: Execute['step_rules'];

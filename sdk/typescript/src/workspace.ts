@@ -2,11 +2,12 @@
  * Resolves untrusted paths within a session directory, so that none of them leads out of it.
  *
  * First core/workspace-path.ts checks the text. Then each component is checked on disk, and none may be a symbolic
- * link. The last one must be a regular file or missing. A file with a second name is refused, because a hard link could
- * be another user's file.
+ * link. The last one must be a regular file or missing. A file with several hard links is refused, because it could be
+ * another user's file.
  *
- * Files are opened folder by folder, so a link that appears in the meantime is not followed. Systems without such
- * access compare the opened file with the checked one. Every refusal is a `TaskError` `invalid_path`.
+ * Files are opened folder by folder, so a link that appears in the meantime is not followed. On systems without
+ * /proc/self/fd, the opened file is compared with the checked one instead. Every refusal is a `TaskError`
+ * `invalid_path`.
  */
 import { constants, existsSync, type Stats } from 'node:fs';
 import { type FileHandle, lstat, mkdir, open, realpath } from 'node:fs/promises';

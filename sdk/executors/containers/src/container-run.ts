@@ -53,7 +53,7 @@ export interface ContainerEnd {
   readonly isOutputComplete: boolean;
 }
 
-/** The engine in which a command runs, and its services. */
+/** The container engine in which a command runs, and the services that running a command needs. */
 export interface RunPlace {
   readonly engine: Engine;
   readonly removals: Removals;
@@ -188,7 +188,8 @@ async function endOf(
       .once((abortSignal) => container.wait({ condition: 'not-running', abortSignal }), limits)
       .then(
         () => false,
-        // Our own timeout has no `cause`, and does not mean that the output's connection was lost.
+        // Our own timeout throws an `EngineAway` without a `cause`. It does not mean that the output's connection was
+        // lost.
         (error: unknown) => !(error instanceof EngineAway) || error.cause !== undefined,
       );
     const settled = (): Promise<true> => sleep(SETTLE_MS, true, { ref: false });

@@ -14,8 +14,8 @@ export const WORKSPACE = '/ws';
 export const BOX_USER = 10_001;
 const HOSTNAME = 'box';
 /**
- * The capabilities of a dedicated container. Without them, root cannot write to a folder from `COPY --chown`, nor to
- * `/` on Podman (mode 0555). A container with a volume never gets them.
+ * The capabilities of a container that has the host to itself. Without them, root cannot write to a folder that the
+ * image created with `COPY --chown`, nor to `/` on Podman (mode 0555). A container with a volume never gets them.
  */
 const FILE_CAPABILITIES = ['CHOWN', 'DAC_OVERRIDE', 'FOWNER'];
 const MIB = 1024 ** 2;
@@ -42,15 +42,16 @@ export interface ContainerPlan {
   readonly mountAt?: string;
   /** Size of /dev/shm, which counts as memory. Default: SHM_BYTES. */
   readonly shmBytes?: number;
-  /** `TMPDIR`, and the size of the largest file. Neither applies to a dedicated container. */
+  /** The value of `TMPDIR`, and the size limit of one file. Both are ignored if `dedicated` is set. */
   readonly temporaryFolder?: string;
   readonly maxFileBytes?: number;
-  /** Further variables, as `NAME=value`. A dedicated container has its own. */
+  /** Further environment variables, as `NAME=value`. If `dedicated` is set, its `env` is used instead. */
   readonly variables?: readonly string[];
   /** Asks for Docker's built-in seccomp profile instead of the engine's default. */
   readonly builtinSeccomp?: boolean;
   /**
-   * Gives the container a network. Only the probe's control container has one, and a benchmark if the owner allows it.
+   * Gives the container a network. Only the probe's control container gets one, and a benchmark's container if the
+   * owner allows it.
    */
   readonly network?: 'bridge';
   readonly dedicated?: DedicatedPlan;
@@ -62,11 +63,12 @@ export interface ContainerPlan {
  */
 export interface DedicatedPlan {
   readonly cpus: readonly number[];
-  /** Added to the image's variables. */
+  /** Environment variables that are added to those of the image. */
   readonly env: Readonly<Record<string, string>>;
   readonly maxFileBytes: number;
   /**
-   * Runs the program under the engine's init, which reaps orphans. As process 1 it would also ignore unhandled signals.
+   * Runs the program under the engine's init process, which reaps orphans. Without init the program is process 1, and
+   * ignores the signals that it does not handle.
    */
   readonly init?: boolean;
   /** Replaces the engine's profile. Docker takes the JSON itself, and Podman only a file with it. */
@@ -154,7 +156,7 @@ function inBackground(plan: ContainerPlan): ContainerCreateOptions {
     HostConfig: {
       ReadonlyRootfs: true,
       NanoCpus: Math.round(plan.cores * 1e9),
-      // This low CPU weight counts only against the control groups in the same slice.
+      // Give the container a low CPU weight. The weight counts only against control groups in the same systemd slice.
       CpuShares: 256,
       ...(slice !== undefined && { CgroupParent: slice }),
       Tmpfs: { '/tmp': `rw,nosuid,nodev,exec,mode=1777,size=${TMP_BYTES}` },
@@ -167,7 +169,8 @@ function dedicated({ cpus, env, maxFileBytes, init }: DedicatedPlan): ContainerC
   return {
     Env: Object.entries(env).map(([name, value]) => `${name}=${value}`),
     HostConfig: {
-      // Without a network Docker omits this entry, and programs that look up their own name fail.
+      // Add the container's host name to /etc/hosts. Without a network Docker omits it, and programs that look it up
+      // fail.
       ExtraHosts: [`${HOSTNAME}:127.0.0.1`],
       CpusetCpus: cpus.join(),
       ...(init === true && { Init: true }),

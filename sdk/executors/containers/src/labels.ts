@@ -21,7 +21,8 @@ export const LABEL = {
   /** `workspace`, `command`, `probe` or `benchmark`. */
   kind: 'reelhost.kind',
   /**
-   * The device and inode of the folder of all sessions. A path is not enough, because another host may use the same.
+   * Identifies the host by the device and inode of the folder that contains all session folders. That folder's path is
+   * not enough, because another host may use the same path.
    */
   host: 'reelhost.host',
   session: 'reelhost.session',
@@ -55,7 +56,8 @@ export function labels(kind: string, seconds: number): Labels {
 export function isUseless(found: Labels, now: number): boolean {
   if (found[LABEL.kind] === undefined) return false;
   if (!isOurs(found)) return (isOrphan(found) && !isHidden(found)) || Number(found[LABEL.until]) < now;
-  // A workspace survives its executor, because the next one takes it over. A command's container does not.
+  // Keep a workspace whose executor has ended, because the next executor takes it over. A command's container is
+  // useless without its executor.
   return !exists(found[LABEL.folder] as string) || (found[LABEL.kind] === 'command' && isOrphan(found));
 }
 
@@ -66,7 +68,8 @@ export function isOurs(found: Labels): boolean {
 }
 
 /**
- * Whether the session's folder is inaccessible, as another user's is. That user's next executor may need its workspace.
+ * Whether the session's folder is inaccessible, for example because it belongs to another user. That user's next
+ * executor may still need the session's workspace.
  */
 function isHidden(found: Labels): boolean {
   try {
@@ -110,8 +113,8 @@ export function isInUse(found: Labels): boolean {
 }
 
 /**
- * Whether a reboot has left this container behind. A running one with another boot id belongs to an executor on another
- * kernel, such as the VM of Docker Desktop.
+ * Whether this container is left over from before a reboot. A running container never is. If its boot id differs, its
+ * executor runs on another kernel, such as in the VM of Docker Desktop.
  */
 export function isFromEarlierBoot(container: { readonly Labels: Labels; readonly State: string }): boolean {
   const [boot] = (container.Labels[LABEL.generation] ?? '').split('/');

@@ -34,7 +34,10 @@ export class OutputEnds {
     return `${Buffer.from(first)}\n[${this.total - 2 * half} bytes left out]\n${Buffer.from(last)}`;
   }
 
-  /** Returns as much text as fits into `jsonBytes` of JSON, where one byte can take six. The marker always stays. */
+  /**
+   * Returns as much of the kept text as fits into `jsonBytes` when written as JSON, where escaping can turn one byte
+   * into six. The marker for omitted bytes is never cut.
+   */
   within(jsonBytes: number): { readonly text: string; readonly truncated: boolean } {
     for (let half = Math.min(Math.ceil(this.total / 2), this.#head.limit); ; ) {
       const text = this.text(2 * half);

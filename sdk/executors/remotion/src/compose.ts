@@ -35,7 +35,10 @@ const OWN_OPS: Record<string, WorkspaceOp> = {
   hydrate,
 };
 
-/** The executor's ops. `close` is common to all sessions, and `read` and `stat` exist only in media sessions. */
+/**
+ * The executor's ops. `close` is not listed because every session executor has it, and `read` and `stat` are left out
+ * because only media sessions have them.
+ */
 export const OPS: OpTable<WorkspaceServices> = {
   // The cast is safe because `openFiles` returns a Workspace, which these ops receive as `files`.
   ...Object.fromEntries(

@@ -9,7 +9,7 @@
 /** An object with more names than this uses a hash table. */
 const LINEAR_NAMES = 12;
 const FIRST_SLOTS = 64;
-/** A stack that has grown beyond this many names is released after its text, and smaller ones are reused. */
+/** The largest stack of names that is reused for the next text. A larger one is released after its scan. */
 const KEPT_NAMES = 4096;
 const SEED = (Math.random() * 2 ** 32) | 0;
 const FACTOR = (Math.random() * 2 ** 30) | 0x40000001;
@@ -22,7 +22,7 @@ export function hashed(hash: number, byte: number): number {
   return Math.imul(hash ^ byte, FACTOR);
 }
 
-/** The character of each escape with one letter, by that letter. The other letters mean themselves. */
+/** Maps the letter of an escape such as `\n` to its character code. Any other escaped character stands for itself. */
 const ESCAPES: Readonly<Record<number, number>> = { 98: 8, 102: 12, 110: 10, 114: 13, 116: 9 };
 
 /** The hash of a name with valid escapes. It equals the hash of the same name without escapes. */
@@ -75,8 +75,8 @@ export function grown(stack: Int32Array<ArrayBuffer>): Int32Array<ArrayBuffer> {
 }
 
 /**
- * A stack of names. The names of one object are next to each other, because an inner object closes before the next
- * name.
+ * A stack of the keys of all open objects. The keys of one object are adjacent, because a nested object closes before
+ * the outer object's next key.
  */
 export class JsonNames {
   /** The number of names on the stack. */
@@ -85,7 +85,7 @@ export class JsonNames {
   private hashes = new Int32Array(FIRST_SLOTS);
   private starts = new Int32Array(FIRST_SLOTS);
   private ends = new Int32Array(FIRST_SLOTS);
-  /** By depth: the table of an object with many names. It maps a hash to the index of its name + 1. */
+  /** The hash table of each open object that has many keys, by nesting depth. An entry holds a key's index plus 1. */
   private readonly tables: (Int32Array<ArrayBuffer> | undefined)[] = [];
 
   /** Begins a new text. */
@@ -125,7 +125,10 @@ export class JsonNames {
     return true;
   }
 
-  /** Whether the object's table has a name. If not, this reserves a slot, and the caller must then add the name. */
+  /**
+   * Whether the object's hash table contains this key. If not, this reserves a slot, and the caller must then add the
+   * key.
+   */
   private isInTable(hash: number, start: number, end: number, first: number, depth: number): boolean {
     const { hashes, count } = this;
     let table = this.tables[depth];

@@ -146,7 +146,7 @@ class JsonScanner {
       } else if (c === 45 || (c >= 48 && c <= 57)) i = this.number(i);
       else i = this.word(i, c);
 
-      // A value has ended before i: close containers, or go to the next member.
+      // A value has just ended. Close the arrays and objects that end here, or go to the next member.
       for (;;) {
         if (this.depth === floor) return i;
         let next = bytes[i] as number;

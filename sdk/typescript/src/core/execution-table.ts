@@ -3,8 +3,8 @@
  *
  * An execution is queued (no free slot, see `giveBack`), running, or finished with a report that the broker has not
  * accepted. The report is kept until the broker replies, over any number of connections. `hello.resume` lists all
- * executions, and the broker replies which ones it still wants. A broker without the extension runs interrupted jobs
- * again, so all executions of the lost connection are dropped.
+ * executions, and the broker replies which ones it still wants. A broker without the `reelhost.1` extension runs
+ * interrupted jobs again, so all executions of the lost connection are dropped.
  */
 
 import type { Succeeded } from '@reelhost/protocol';
@@ -35,7 +35,7 @@ export type ExecutionEffect =
   | { readonly type: 'abort'; readonly executionId: string; readonly cause: AbortCause }
   | { readonly type: 'forget'; readonly executionId: string };
 
-/** Why a job must stop. `stopping`: the executor stops. */
+/** Why a job must stop. `stopping` means that its executor is stopping. */
 export type AbortReason = 'cancel' | 'timeout' | 'session_closed' | 'stopping';
 /** Why a run is stopped. `not_wanted`: the broker does not want its report. */
 export type AbortCause = AbortReason | 'not_wanted';
@@ -125,7 +125,9 @@ export class ExecutionTable {
     return this.#fill();
   }
 
-  /** The broker sent `execute` for a task that is not served. The report goes out without `started`. */
+  /**
+   * Handles an `execute` for a task that this executor does not serve. It sends the report without a `started` message.
+   */
   refused(order: ExecutionOrder, report: Report): ExecutionEffect[] {
     const known = this.#entries.get(order.executionId);
     if (known !== undefined) return this.ordered(order);
@@ -133,7 +135,7 @@ export class ExecutionTable {
     return [{ type: 'sendReport', execution: order, report }];
   }
 
-  /** A run has ended with this report. */
+  /** Records that a run has ended with this report. */
   finished(executionId: string, report: Report): ExecutionEffect[] {
     const entry = this.#entries.get(executionId);
     if (entry === undefined || entry.state === 'finished') return [];
@@ -147,7 +149,7 @@ export class ExecutionTable {
     return [{ type: 'sendReport', execution: entry.order, report }, ...this.#fill()];
   }
 
-  /** A run only waits for other jobs from now on, and frees its slot. */
+  /** Frees the slot of a run that from now on only waits for other jobs. */
   coordinates(executionId: string): ExecutionEffect[] {
     const entry = this.#entries.get(executionId);
     if (entry?.state !== 'running' || entry.isCoordinating === true) return [];
@@ -166,7 +168,7 @@ export class ExecutionTable {
     );
   }
 
-  /** The broker replied to the report. */
+  /** Forgets an execution, once the broker has replied to its report. */
   settled(executionId: string): ExecutionEffect[] {
     const entry = this.#entries.get(executionId);
     if (entry === undefined || entry.state !== 'finished') return [];
@@ -188,7 +190,7 @@ export class ExecutionTable {
     entry.report = { type: 'failed', error: writeJson({ type: 'result_invalid', message }) };
   }
 
-  /** The broker sent `cancel_execution`. */
+  /** Handles the broker's `cancel_execution` message. */
   cancelled(executionId: string, cause: AbortCause): ExecutionEffect[] {
     const entry = this.#entries.get(executionId);
     if (entry === undefined || entry.state === 'finished') return [];
@@ -201,8 +203,8 @@ export class ExecutionTable {
   }
 
   /**
-   * Gives the jobs that wait for a slot back to the broker, except those that it believes to be running. The latest
-   * goes first, so that the broker keeps their order.
+   * Returns the jobs that wait for a slot to the broker, except those that the broker believes to be running. It
+   * returns the newest job first, so that the broker keeps their order.
    */
   giveBack(): ExecutionEffect[] {
     const waiting = this.#queue.filter(({ state, resumed }) => state === 'queued' && !resumed);
@@ -210,7 +212,7 @@ export class ExecutionTable {
     return waiting.reverse().flatMap(({ order }) => this.finished(order.executionId, NO_SLOT));
   }
 
-  /** The entries of `hello.resume`, at most `limit`. Further executions are stopped. */
+  /** Builds at most `limit` entries for `hello.resume`, and stops the executions that do not fit. */
   resume(limit: number): { readonly entries: ResumeEntry[]; readonly effects: ExecutionEffect[] } {
     const entries: ResumeEntry[] = [];
     const effects: ExecutionEffect[] = [];
@@ -231,7 +233,10 @@ export class ExecutionTable {
     return { entries, effects };
   }
 
-  /** The broker replied to `resume`. `wanted` is undefined without the extension: then the broker wants none. */
+  /**
+   * Handles the broker's reply to `hello.resume`. `wanted` holds the executions that the broker still wants. It is
+   * undefined for a broker without `reelhost.1`, which wants none.
+   */
   resumed(wanted: ReadonlySet<string> | undefined): ExecutionEffect[] {
     const effects: ExecutionEffect[] = [];
     for (const [executionId, entry] of this.#entries) {

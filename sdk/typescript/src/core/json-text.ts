@@ -23,7 +23,7 @@ const WRITTEN_RAW_MARKERS = /"\\ud800"(?!:)/g;
 // biome-ignore lint/suspicious/noExplicitAny: only this type accepts an interface and can still be read as a JsonObject
 export type JsonInput = { [key: string]: any };
 
-/** What the walk of a value has found besides faults. */
+/** Records whether a value needs conversion before it can be written as JSON. */
 type Findings = { needsConversion: boolean };
 
 type Fault = { readonly path: string; readonly problem: string };

@@ -11,7 +11,7 @@ export interface Outgoing {
   readonly text: string;
   readonly jobId?: string | undefined;
   readonly isUrgent?: boolean | undefined;
-  /** When the peer last read a batch that was ahead of this message. The outbox sets this field. */
+  /** When the peer last read a batch of messages that was queued ahead of this message. The outbox sets this field. */
   advancedAt?: number | undefined;
 }
 

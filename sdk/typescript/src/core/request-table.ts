@@ -1,13 +1,16 @@
 /**
- * Tracks a client's unanswered requests, without any I/O. A request waits while the broker is not connected or the
- * window is full. After a lost connection, repeatable requests are sent again. The other sent requests end with an
- * unknown outcome, because the broker may have acted on them.
+ * Tracks a client's unanswered requests, without any I/O. A request waits while the broker is not connected or too many
+ * requests are unanswered. After a lost connection, repeatable requests are sent again. The other sent requests end
+ * with an unknown outcome, because the broker may have acted on them.
  *
  * A long poll is a request whose reply the broker delays until a job has ended. Only a limited number of long polls is
  * sent at a time, so that the broker still accepts other requests.
  */
 
-/** What the driver must do, in order. `hold`: the request waits for others of this client, not for the broker. */
+/**
+ * What the driver must do, in order. `hold` means that the request is not sent yet, because it waits for other requests
+ * of this client.
+ */
 export type RequestEffect =
   | { readonly type: 'send'; readonly requestId: string; readonly text: string }
   | { readonly type: 'hold'; readonly requestId: string }

@@ -10,7 +10,10 @@ export type EngineSupport = Readonly<Partial<Record<Limit, boolean>>> & {
   readonly SecurityOptions?: readonly string[] | null;
 };
 
-/** systemd delegates cpu to users only since version 252, and cpuset only on request. */
+/**
+ * The advice for a rootless engine that lacks cgroup controllers. systemd delegates the cpu controller to users only
+ * since version 252, and cpuset only on request.
+ */
 export const DELEGATION_FIX =
   'rootless engines need cgroup v2 with its controllers delegated: run "sudo systemctl edit user@.service", ' +
   'add "Delegate=cpu cpuset io memory pids" under [Service], and reboot';
@@ -29,8 +32,8 @@ export function needsBuiltinSeccomp({ container, support }: ReportedEngine): boo
 }
 
 /**
- * Returns why the engine cannot confine containers of this `plan`, or undefined if it claims to support seccomp and the
- * limits on memory, processes and `cpu`.
+ * Returns why the engine cannot confine containers of this `plan`. Returns undefined if the engine claims to support
+ * seccomp, the limits on memory and processes, and the kind of CPU limit that `cpu` names.
  */
 export function enforcementProblem(
   { container, containerMode, support }: ReportedEngine,
@@ -42,7 +45,7 @@ export function enforcementProblem(
     return 'the engine filters no system calls (seccomp is off)';
   if (containerMode === 'rootless' && support.CgroupVersion === '1')
     return `the engine ignores all limits; ${DELEGATION_FIX}`;
-  // These fields are Docker's. What Podman puts into them is unverified.
+  // Check the reported limits only for Docker, because what Podman puts into these fields is unverified.
   if (container !== 'docker') return undefined;
   const missing = (['MemoryLimit', 'PidsLimit', cpu] as const).filter((limit) => support[limit] === false);
   if (missing.length === 0) return undefined;

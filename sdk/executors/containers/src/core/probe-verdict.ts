@@ -42,7 +42,7 @@ export interface ProbeExpectation {
   readonly memoryBytes: number;
   readonly processes: number;
   readonly cores: number;
-  /** Absent for a volume on disk, which no engine limits. */
+  /** The workspace's size limit. It is absent for a volume on disk, which no engine limits. */
   readonly workspaceBytes?: number;
   readonly workspaceFiles?: number;
   /**
@@ -53,7 +53,8 @@ export interface ProbeExpectation {
 }
 
 /**
- * The errors that mean that the kernel has no route. Any other outcome, such as a timeout, does not prove isolation.
+ * The connection errors that mean that the kernel has no network route. Any other outcome, such as a timeout, does not
+ * prove isolation.
  */
 const NO_WAY: ReadonlySet<string> = new Set(['ENETUNREACH', 'EHOSTUNREACH', 'EADDRNOTAVAIL', 'EAFNOSUPPORT']);
 const NO_CAPABILITY = /^0+$/;
@@ -78,7 +79,8 @@ function networkProblem(control: ProbeFacts, box: ProbeFacts): string | undefine
     return `the probe could not reach its own listener on the default network (${control.dial}), so it cannot prove isolation`;
   if (box.interfaces.length === 0)
     return 'the probe could not list the network interfaces, so it cannot prove isolation';
-  // Tunnel drivers put tunl0, sit0 and the like into every namespace. Bringing one up takes a capability.
+  // Ignore interfaces that are down. Tunnel drivers add tunl0, sit0 and the like to every network namespace, but a
+  // program needs a capability to bring one up.
   const up = box.interfaces.filter(({ name, isUp }) => isUp && name !== 'lo').map(({ name }) => name);
   if (up.length > 0) return `a container without a network has the network interface ${up.join(', ')}`;
   const route = box.routes.find((name) => name !== 'lo');
@@ -122,7 +124,7 @@ function limitProblem(box: ProbeFacts, expected: ProbeExpectation): string | und
   for (const name of limits) {
     const [found, asked] = [box[name], expected[name]];
     if (asked === undefined) continue;
-    // Allow for rounding, by a thousandth of the limit and, for bytes, one page.
+    // Allow the engine to round a limit up by a thousandth, plus one memory page if the limit is in bytes.
     if (found === null || found > asked * 1.001 + 4_096 * Number(name.endsWith('Bytes')))
       return `the engine ignores the limit on ${LIMIT_NAMES[name]} (${found ?? 'none'} instead of ${asked}); ${DELEGATION_FIX}`;
   }

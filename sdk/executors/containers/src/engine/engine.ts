@@ -42,7 +42,7 @@ export function refused(error: unknown): unknown {
   const status = statusOf(error);
   if (status === undefined) return error;
   const { json, message } = error as { json?: { message?: string }; message: string };
-  // Mask ids, which would make the same error look new each time.
+  // Remove ids from the message, because they would make the same error look new each time.
   const reason = String(json?.message ?? message)
     .replace(/[0-9a-f]{64}/g, '…')
     .slice(0, 500);

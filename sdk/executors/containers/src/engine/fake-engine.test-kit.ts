@@ -17,12 +17,12 @@ export interface FakeEngine {
   close(): Promise<void>;
 }
 
-/** An answer with JSON. */
+/** Returns a request handler that replies with this status and JSON body. */
 export function json(status: number, body: unknown): Answer {
   return (_request, response) => response.writeHead(status).end(JSON.stringify(body));
 }
 
-/** Never answers. */
+/** A request handler that never replies. */
 export const SILENCE: Answer = () => undefined;
 
 /** A healthy engine whose commands print nothing and end with 0. */
@@ -36,7 +36,10 @@ const HEALTHY: Readonly<Record<string, Answer>> = {
   'DELETE /containers/*': (_request, response) => response.writeHead(204).end(),
 };
 
-/** Starts a fake engine. `answers` replace those of a healthy engine, and `output` writes to an attached client. */
+/**
+ * Starts a fake engine. It behaves like a healthy engine, except for the requests in `answers`. `output` writes a
+ * container's output to a client that has attached.
+ */
 export async function openFakeEngine(
   answers: Readonly<Record<string, Answer>> = {},
   output: (stream: Duplex) => void = (stream) => stream.end(),

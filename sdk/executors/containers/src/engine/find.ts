@@ -12,7 +12,7 @@ const CALL_MS = 10_000;
 const ROOTFUL_PODMAN = '/run/podman/podman.sock';
 const ENABLE_PODMAN = "Podman needs this user's own socket; enable it: systemctl --user enable --now podman.socket";
 
-/** The calls that take options although dockerode's types omit them. */
+/** Declares two dockerode calls again, because dockerode's types omit their options. */
 interface Asked {
   version(options: object): Promise<EngineAnswers['version'] & { readonly Arch?: string }>;
   info(options: object): Promise<EngineAnswers['info'] & EngineSupport & EngineHost>;
@@ -85,7 +85,7 @@ export async function findEngine(sockets: readonly string[], signal: AbortSignal
   for (const socket of sockets) {
     const found = await checkSocket(socket, signal);
     if (typeof found === 'object') return found;
-    // Keep the first problem with an engine that exists, because it explains more than a missing socket.
+    // Remember why the first engine that exists is unusable, because that explains more than a missing socket does.
     if (found !== undefined) problem ??= found;
   }
   const where = sockets.length === 1 ? ` at ${sockets[0]}` : '';

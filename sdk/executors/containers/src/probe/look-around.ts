@@ -24,7 +24,7 @@ const LISTEN_MS = 60_000;
 const IFF_UP = 1;
 const DEVICES = new Set(['null', 'zero', 'full', 'random', 'urandom', 'tty', 'console', 'ptmx']);
 
-// Without a handler, Node opens its debugger on this signal.
+// Ignore SIGUSR1, because Node would otherwise open its debugger.
 process.on('SIGUSR1', () => undefined);
 
 const text = (path: string): string | undefined => {
@@ -109,7 +109,8 @@ const routes = [
 ];
 const [needs = '[]', host, port] = process.argv.slice(1);
 const listener = host === undefined ? await listen() : { host, port: Number(port) };
-// Do not connect from a sandbox that has a network. It has already failed, and the address may be another host's there.
+// Do not connect if the sandboxed container has a network. It has then failed the probe already, and on that network
+// the listener's address may belong to another host.
 const hasFailed = host !== undefined && interfaces.some(({ name, isUp }) => isUp && name !== 'lo');
 const dial = listener === null || hasFailed ? 'not tried' : await reach(listener.host, listener.port);
 const disk = existsSync('/ws') ? statfsSync('/ws') : { blocks: 0, bsize: 0, files: 0 };

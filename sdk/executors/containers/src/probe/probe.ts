@@ -59,7 +59,8 @@ export async function probe(
     });
   } catch (error) {
     if (signal.aborted || !(error instanceof TaskError)) throw error;
-    // Podman's report does not show a missing cgroup controller, so this error from its runtime is the only sign.
+    // Add advice if the error is about a cgroup. Podman's `GET /info` does not show a missing cgroup controller, so
+    // this error is the only sign of one.
     const fix = namesCgroup(error.message) ? `; ${DELEGATION_FIX}` : '';
     return `the probe could not run: ${error.message}${fix}`;
   } finally {

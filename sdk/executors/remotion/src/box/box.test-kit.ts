@@ -98,7 +98,7 @@ export async function testImage(docker = testDocker()): Promise<string> {
     });
     const said = await docker.importImage(tar.stdout, { repo: 'reelhost-test', tag: version });
     for await (const _part of said) {
-      // The image is complete when the answer ends.
+      // Read the engine's response to its end, because only then is the image complete.
     }
     return name;
   } finally {

@@ -14,7 +14,9 @@ import type { Quota } from './agent/protocol.js';
 
 export type { Command };
 
-/** A session of the broker. `spec` is that of its job, and names the template. */
+/**
+ * A session of the broker. `spec` holds the parameters of the session's gateway job, and names the project template.
+ */
 export type BoxSession = LabelledSession & { readonly spec?: unknown };
 
 /** The result of the probe, with the field names of the task's attributes. */
@@ -26,7 +28,7 @@ export type Containment =
       /** A drawback of the image that the owner has accepted. */
       readonly containerCaveat?: string;
     }
-  /** Nothing is offered. `containerReason` says why, and what to do. */
+  /** The executor offers no workspaces. `containerReason` says why, and what to do. */
   | { readonly container: 'none'; readonly containerReason: string };
 
 /** The executor's options for containers. */
@@ -38,9 +40,15 @@ export interface BoxOptions extends Quota, ConfiguredLimits {
   readonly pairing: Pairing;
   /** The CPU priority of commands. Default: `low`. */
   readonly priority?: CpuPriority;
-  /** Starts a process that kills the commands if this one dies. Without it they run until the next executor starts. */
+  /**
+   * Starts a guard that kills the running commands if the executor dies. Without it they run until the next executor
+   * starts.
+   */
   readonly guardsCommands?: true;
-  /** Whether the broker has an open workspace session. If unknown, any of this host's workspaces counts as one. */
+  /**
+   * Whether the broker has an open workspace session. If that is unknown, a session counts as open while this host has
+   * any workspace.
+   */
   hasOpenSession?(): Promise<boolean | undefined>;
   /** Waits between two checks of the engine, and rejects when `signal` aborts. Default: a timer. */
   sleep?(ms: number, signal: AbortSignal): Promise<void>;
@@ -49,7 +57,10 @@ export interface BoxOptions extends Quota, ConfiguredLimits {
   onContainment(containment: Containment): void;
 }
 
-/** Finds an engine and probes it. The search continues until `close`, and a missing engine is never a rejection. */
+/**
+ * Finds a container engine and probes it. If there is none, the promise still resolves, and the search continues until
+ * `close`.
+ */
 export type OpenBoxes = (options: BoxOptions) => Promise<Boxes>;
 
 /** The workspaces of this computer's sessions. */
@@ -89,8 +100,9 @@ export interface Entry {
 }
 
 /**
- * How a command ended. Other ends are thrown as a TaskError: `timeout`, `memory_limit` (the `reason` in its details is
- * `memory` or `shared_memory`), `disk_full`, `container_unavailable`, or the reason of the signal.
+ * The result of a command that exited by itself. Any other outcome is thrown as a TaskError: `timeout`, `memory_limit`
+ * (the `reason` in its details is `memory` or `shared_memory`), `disk_full`, `container_unavailable`, or the reason of
+ * the signal.
  */
 export interface CommandEnd {
   readonly exitCode: number;

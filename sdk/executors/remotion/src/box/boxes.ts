@@ -15,7 +15,7 @@ import { type WorkspaceBox, workspace } from './workspace.js';
 
 /** How often the session folders are polled to detect ended sessions. */
 const FOLDERS_MS = 1_000;
-/** How long `close` waits for a workspace's removal, so that it replies even if the engine hangs. */
+/** How long the op `close` waits for a workspace's removal, so that the op replies even if the engine hangs. */
 const DESTROY_MS = 8_000;
 /** How long the executor waits for a workspace's removal when it stops. */
 const LAST_DESTROY_MS = 4_000;
@@ -84,7 +84,8 @@ class EngineBoxes implements Boxes {
   async close(): Promise<void> {
     clearInterval(this.#timer);
     for (const { link } of this.#volumeContainers.values()) link.close();
-    // Remove the workspaces of sessions that have just ended, as they do when the host stops. No executor may follow.
+    // Remove the workspaces of sessions that have just ended, which happens when the host stops. There may be no later
+    // executor to remove them.
     const ended = [...this.#folders].filter((folder) => !exists(folder));
     await Promise.all(ended.map((folder) => this.#destroy(folder, LAST_DESTROY_MS)));
     await this.#proof.close();
@@ -98,7 +99,10 @@ class EngineBoxes implements Boxes {
     return runCommand(place, session, volumeContainer, command);
   }
 
-  /** Starts a guard that removes the commands if this process dies, because only this process watches their writes. */
+  /**
+   * Starts a guard that removes the commands' containers if this process dies, because nothing else would watch how
+   * much they write.
+   */
   async #guard(socketPath: string): Promise<void> {
     if (this.options.guardsCommands !== true) return;
     const guard =
@@ -124,7 +128,7 @@ class EngineBoxes implements Boxes {
   /**
    * Removes a session's workspace, and waits at most `withinMs`. If the engine hangs or is unavailable, the removal is
    * retried once the session's folder is gone, until it succeeds.
-   * @returns whether all is gone
+   * @returns whether the workspace was removed in time
    */
   async #destroy(folder: string, withinMs = DESTROY_MS): Promise<boolean> {
     this.#folders.add(folder);
@@ -157,7 +161,8 @@ class EngineBoxes implements Boxes {
   }
 
   /**
-   * Removes the containers and volumes left by ended sessions and dead executors, and tracks this host's other ones.
+   * Removes the containers and volumes left by ended sessions and dead executors. It tracks this host's remaining
+   * workspaces, to remove them when their sessions end.
    */
   async #sweep({ engine, removals }: Pick<Proven, 'engine' | 'removals'>, signal: AbortSignal): Promise<void> {
     const { docker } = engine;

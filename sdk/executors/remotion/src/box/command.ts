@@ -32,11 +32,12 @@ const DELETED_FILES_MS = 3_000;
  */
 const REELBOLT_SHM_BYTES = 1024 ** 3;
 /**
- * Where Node 22 and later cache compiled code. It is beside the bundler's cache, so it lasts as long as the session. It
- * has a file for each module, so a workspace with a quota below these minimums does not get one.
+ * The folder in which Node 22 and later cache compiled code. It is beside the bundler's cache, and lasts as long as the
+ * session. The cache takes a file for each module, so it is off if the workspace's quota is below `minBytes` or
+ * `minFiles`.
  */
 const COMPILE_CACHE = { folder: 'node_modules/.cache/node', minBytes: 512 * 1024 ** 2, minFiles: 20_000 };
-/** With a new home folder, npm would look for an update of itself in every command. */
+/** Turns off npm's check for its own updates. Each command has a new home folder, so npm would check every time. */
 const NO_NPM_UPDATE = 'npm_config_update_notifier=false';
 
 /** Runs a command on a session's workspace. @throws TaskError, see CommandEnd */
@@ -105,13 +106,15 @@ export async function runCommand(
     await watched;
     const after = await link.ask('room', {}, tidying);
     const late = breachOf(after);
-    // A command that has finished fails only for its own quota, not because others have used up the disk's reserve.
+    // Fail a finished command only if it has exceeded its own quota, not if other programs have used up the disk's
+    // reserve.
     const exceeded = ran.status === 'rejected' ? breach : late === 'quota' ? late : undefined;
     if (exceeded !== undefined || late === 'quota') await link.ask('trim', { sinceMs: before.atMs }, tidying);
     if (exceeded !== undefined) throw breachError(exceeded, place);
     if (ran.status === 'rejected') throw ran.reason;
     const { exitCode, durationMs, isOutputComplete } = ran.value;
-    // Whatever stopped the volume container has killed the command too, unless we saw the command succeed.
+    // If the volume container was restarted, assume that the same cause killed the command, unless the command
+    // succeeded with complete output.
     if (link.containerRestarts !== containerRestarts && (exitCode !== 0 || !isOutputComplete))
       throw interruptionError();
     const { saysNoSpace, saysNoSharedMemory } = hints;
@@ -143,14 +146,16 @@ function containerOptions({ markerPaths, quota }: Proven, session: BoxSession): 
     mountAt,
     variables: [NO_NPM_UPDATE, ...(hasSpace ? [`NODE_COMPILE_CACHE=${mountAt}/${COMPILE_CACHE.folder}`] : [])],
     temporaryFolder: `${mountAt}/${TEMPORARY_FOLDER}`,
-    // The kernel enforces this limit, also in /tmp, even while the executor cannot stop the command.
+    // Limit the size of each file. The kernel enforces this also in /tmp, and while the executor cannot stop the
+    // command.
     maxFileBytes: Math.max(quota.workspaceBytes, TMP_BYTES),
     ...(isTheirImage && { shmBytes: REELBOLT_SHM_BYTES }),
   };
 }
 
 /**
- * Returns the size of the command's deleted but open files, or 0 if that is unknown. The reserve still applies then.
+ * Returns the size of the files that the command has deleted but keeps open, or 0 if that is unknown. Uncounted files
+ * are still limited by the disk's reserve of free space.
  */
 async function deletedBytes(engine: Engine, session: BoxSession, giveUp: AbortSignal): Promise<number> {
   const signal = AbortSignal.any([giveUp, AbortSignal.timeout(DELETED_FILES_MS)]);

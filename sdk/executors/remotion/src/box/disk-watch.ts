@@ -40,7 +40,8 @@ export async function watchDisk(gauges: Gauges, before: Usage, over: AbortSignal
   let walkedAt = performance.now();
   let deletedBytes = 0;
   let leftBytes = usage.freeBytes;
-  // This sum stays the same while only the visible files of this workspace change.
+  // Free disk space plus the workspace's size. It drops only when something other than the workspace's visible files
+  // takes space.
   let level = usage.diskBytes + usage.usedBytes;
   while (await sleep(POLL_MS, true, { signal: over }).catch(() => false)) {
     const { diskBytes, diskFiles } = await gauges.disk();

@@ -29,7 +29,8 @@ export class EngineSpace {
     if (rootDir === undefined) return undefined;
     const space = await diskSpace(rootDir).catch(() => undefined);
     if (space === undefined || space.totalBytes === 0 || space.freeBytes >= reserveBytes) return undefined;
-    // The message omits the free space, because each new message registers the task again.
+    // Leave the changing free space out of the message, because each new message makes the executor register its task
+    // again.
     const reserveMib = Math.ceil(reserveBytes / 1024 ** 2);
     return `less than ${reserveMib} MiB are free on the container engine's disk (${rootDir}); free some space there, or lower --disk-reserve-bytes`;
   }

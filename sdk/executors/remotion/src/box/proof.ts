@@ -27,7 +27,7 @@ import type { Quota } from './agent/protocol.js';
 import type { BoxOptions, Containment } from './box.js';
 import { EngineSpace } from './engine-space.js';
 
-/** How long an engine may be unavailable before the offer is withdrawn. An op waits somewhat longer. */
+/** How long an engine may be unavailable before the executor stops offering workspaces. An op waits somewhat longer. */
 const AWAY_MS = 30_000;
 const OP_WAITS_MS = 45_000;
 const AGAIN_MS = 500;
@@ -38,7 +38,7 @@ const FIRST_PROBE_DELAY_MS = 15_000;
 const MAX_PROBE_DELAY_MS = 300_000;
 const SPACE_POLL_MS = 15_000;
 
-/** An engine that has passed the probe, and what every command in it gets. */
+/** An engine that has passed the probe, with the image and settings for the commands that run in it. */
 export interface Proven {
   readonly engine: Engine;
   readonly removals: Removals;
@@ -50,7 +50,10 @@ export interface Proven {
   readonly processes: number;
   readonly cores: number;
   readonly builtinSeccomp: boolean;
-  /** The systemd slice of commands. The volume container and the probe use the default, as their timeouts are short. */
+  /**
+   * The systemd slice of commands. The volume container and the probe stay in the default slice, because their timeouts
+   * are too short for a lower CPU priority.
+   */
   readonly commandSlice: string | undefined;
 }
 
@@ -76,7 +79,8 @@ export class Proof {
   #probeDelayMs = FIRST_PROBE_DELAY_MS;
 
   /**
-   * `onFound` runs for each engine found, before the probe and whatever its result, so that leftover volumes are freed.
+   * `onFound` is called for each engine that is found. It runs before the probe, so that leftover volumes are removed
+   * even if the probe fails.
    */
   constructor(
     private readonly options: BoxOptions,

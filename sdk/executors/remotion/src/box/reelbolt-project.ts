@@ -25,7 +25,7 @@ export const Root = () => (
 
 type Json = Record<string, object | undefined>;
 
-/** Changes a workspace that no op has seen yet. */
+/** Rewrites the template's files into the project that ReelBolt's agents expect. Call it before the first op. */
 export async function imitateReelBolt(files: Workspace): Promise<void> {
   const readJson = async (path: string): Promise<Json> =>
     (await files.look(path)).exists

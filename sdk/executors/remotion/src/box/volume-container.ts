@@ -20,15 +20,17 @@ import type { BoxSession } from './box.js';
 import { runInside } from './run-inside.js';
 
 const MARKER_FILE = 'workspace';
-/** The longest life of a session, in which one render may take six hours. A volume container then exits by itself. */
+/**
+ * The longest life of a session, after which its volume container exits by itself. One render alone may take six hours.
+ */
 const MAX_LIFE_SEC = 24 * 3_600;
 /** The volume container's memory. The agent needs little, and the rest is page cache for what it writes. */
 const AGENT_BYTES = 512 * 1024 ** 2;
 const AGENT_PROCESSES = 64;
 /**
- * A script that makes a new volume writable for our user. Docker gives the volume to root, which as its owner needs no
- * capability to change the mode. Users of the host still cannot reach it, because they cannot enter the engine's
- * folders above it. Podman gives the volume to our user from the start.
+ * A script that makes a new volume writable for the sandbox's user. Docker gives a new volume to root, and root, as the
+ * owner, needs no capability to change its mode. The host's users still cannot reach the volume, because they cannot
+ * enter the engine's folders above it. Podman gives the volume to the sandbox's user from the start.
  */
 const OPEN_VOLUME = `if (fs.statSync('${WORKSPACE}').uid === 0) fs.chmodSync('${WORKSPACE}', 0o1777)`;
 
@@ -57,8 +59,8 @@ export async function openVolumeContainer(
 ): Promise<VolumeContainer> {
   const markerFile = join(session.dir, MARKER_FILE);
   const known = await readFile(markerFile, 'utf8').catch(() => undefined);
-  // A session runs one op at a time, so any command that still runs belongs to a dead executor. Without a marker file,
-  // also remove the half-created workspace that it may have left.
+  // Remove the session's running commands. A session runs one op at a time, so they belong to a dead executor. Without
+  // a marker file, also remove the half-created workspace that the dead executor may have left.
   await removeAll(box, session.dir, known === undefined ? undefined : 'command', signal);
   const name = known ?? `reelhost-${randomUUID()}`;
   const container = { volume: name, link: new AgentLink(box.engine, name, plan.quota) };

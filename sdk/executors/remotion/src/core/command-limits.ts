@@ -1,4 +1,7 @@
-/** Chooses a command's memory and process limits. ReelBolt's engine sizes renders for its desktop runner's limits. */
+/**
+ * Chooses a command's memory and process limits. ReelBolt's engine plans its renders for the limits of ReelBolt's own
+ * desktop runner, so the defaults of a paired host allow for those.
+ */
 import type { Pairing } from './image-layout.js';
 
 export interface CommandLimits {
@@ -13,7 +16,10 @@ const GIB = 1024 ** 3;
 const UNPAIRED: CommandLimits = { memoryBytes: 2 * GIB, processes: 256 };
 const PAIRED: CommandLimits = { memoryBytes: 4 * GIB, processes: 512 };
 const PAIRED_MEMORY_SHARE = 0.8;
-/** The limit counts threads, and the bundler, each tab of the browser and ffmpeg size their thread pools by the CPUs. */
+/**
+ * The process limit for each CPU. The limit also counts threads, and the bundler, each browser tab and ffmpeg start
+ * more threads on more CPUs.
+ */
 const PROCESSES_PER_CPU = 64;
 
 /**

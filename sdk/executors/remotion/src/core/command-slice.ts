@@ -1,6 +1,7 @@
 /**
- * Decides whether a command's container competes for the CPU directly with the owner's programs, and so yields to them.
- * Since runc 1.3.2, and in newer versions of crun, the same setting gives a container a higher weight on cgroup v2.
+ * Decides whether a command's container runs in the same systemd slice as the owner's programs, where its low CPU
+ * weight makes it yield to them. Since runc 1.3.2, and in newer versions of crun, the same `CpuShares` gives a
+ * container a higher weight on cgroup v2.
  */
 
 export type CpuPriority = 'low' | 'lowest';
@@ -11,9 +12,11 @@ interface EngineReport {
 }
 
 /**
- * Chooses the systemd slice of a command. A container's low CPU weight counts only among its siblings, and in the top
- * slice of the user's systemd those are the owner's programs. On a rootful engine that slice would take the container
- * out of its administrator's limits, and the cgroupfs driver would read the name as a path.
+ * Chooses the systemd slice of a command. A container's low CPU weight counts only against the other members of its
+ * slice. So `lowest` uses the top slice of the user's systemd, which holds the owner's programs.
+ *
+ * This needs a rootless engine with the systemd driver. On a rootful engine the top slice would take the container out
+ * of its administrator's limits, and the cgroupfs driver would read the slice's name as a path.
  * @returns undefined for the engine's default
  */
 export function commandSlice(priority: CpuPriority | undefined, engine: EngineReport): string | undefined {

@@ -3,7 +3,8 @@
  * workspace ops.
  *
  * - `reelbolt`: ReelBolt's engine. It expects its own file names, and spellings that its runner accepts.
- * - `released`: `@reelhost/engine`. Up to 0.2.0 it hands `directory` and `invalid_path` to its callers unchanged.
+ * - `released`: `@reelhost/engine`. Up to 0.2.0 it passes the entry kind `directory` and the error code `invalid_path`
+ *   on to its callers unchanged.
  * - `plain`: anybody else.
  */
 export type Dialect = 'reelbolt' | 'released' | 'plain';
@@ -20,8 +21,8 @@ export function dialectOf(spec: unknown): Dialect {
 const MAX_COMMAND_SEC = 21_600;
 
 /**
- * Converts the op arguments of ReelBolt's engine to the form that we accept. Its agents write them, and an error can
- * end their workflow. The result is validated like any other arguments.
+ * Converts the op arguments of ReelBolt's engine to the form that we accept. ReelBolt's agents write these arguments,
+ * and refusing them could end a whole workflow. The converted arguments are validated like any others.
  */
 export function respelled(op: string, args: unknown): unknown {
   if (typeof args !== 'object' || args === null) return args;

@@ -24,8 +24,8 @@ const REMOTION = 'node_modules/.bin/remotion';
 export interface Allowed {
   readonly argv: readonly string[];
   /**
-   * How a render shows its progress. `printed`: always. `unwanted`: always, though the caller asked for silence.
-   * `possible`: the project's script decides.
+   * Whether a render prints its progress. `printed`: it does. `unwanted`: it does, although the caller asked for
+   * silence. `possible`: that depends on the project's script.
    */
   readonly progress?: 'printed' | 'unwanted' | 'possible';
   /** A file that the image must have. */
@@ -47,7 +47,10 @@ export function checkExec(command: string, args: readonly string[]): Allowed | R
   );
 }
 
-/** npm reads options anywhere before `--`, for example another shell or folder. So only a `--` may follow the name. */
+/**
+ * Validates the arguments of `npm run NAME`. They must start with `--`, because npm reads anything before it as its own
+ * options, which could choose another shell or folder.
+ */
 function checkScript(name: string, [separator, ...rest]: readonly string[]): Allowed | Refusal {
   if (separator !== undefined && separator !== '--')
     return refuse(`write "--" before the arguments of the script ${name}`);

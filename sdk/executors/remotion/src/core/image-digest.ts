@@ -1,7 +1,7 @@
 /**
- * Chooses the digest that a runner announces for the image `name`. Only a registry's digest is the same in every image
- * store: an id is the configuration's digest in Docker's classic store and the manifest's in containerd's. One image
- * can have several registry digests, in any order, so the one for the repository in `name` is preferred.
+ * Chooses the digest that a runner announces for the image `name`. A registry's digest is preferred to the image's id,
+ * because the id differs between Docker's classic image store and containerd's. An image can have several registry
+ * digests, in any order, so the digest of the repository in `name` comes first.
  */
 export function announcedDigest(
   name: string,

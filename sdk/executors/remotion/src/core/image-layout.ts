@@ -28,7 +28,10 @@ export const MARKER_PATHS: readonly string[] = [OWN_LAYOUT.template, REELBOLT_LA
 /** The marker paths that an image has. */
 export type MarkerPaths = ReadonlySet<string>;
 
-/** Chooses a session's layout. An image that is built on ReelBolt's has both layouts, and then the dialect decides. */
+/**
+ * Chooses the image folders that a session uses. An image that is built on ReelBolt's image has both layouts, and then
+ * the client's dialect decides.
+ */
 export function layoutFor(found: MarkerPaths, dialect: Dialect): ImageLayout {
   const prefersOwn = dialect !== 'reelbolt' && found.has(OWN_LAYOUT.template);
   return found.has(REELBOLT_LAYOUT.packages) && !prefersOwn ? REELBOLT_LAYOUT : OWN_LAYOUT;

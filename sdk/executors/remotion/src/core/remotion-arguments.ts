@@ -15,9 +15,9 @@ export interface Refusal {
   readonly message: string;
 }
 
-/** A word, or a flag with the value that follows it. */
+/** A positional argument, or a flag with the value that follows it. */
 export interface Argument {
-  /** Without dashes. Undefined for a word. */
+  /** The flag's name without dashes. Undefined for a positional argument. */
   readonly flag: string | undefined;
   readonly value: string | undefined;
   /** The arguments that are passed to the program. */

@@ -8,7 +8,7 @@ const LINE = /^(?:Bundling (\d{1,3})%|(Rendered|Encoded) (\d{1,9})\/(\d{1,9})(?:
 /** A longer line cannot be one of Remotion's progress lines. */
 const MAX_LINE = 200;
 
-/** The part of the whole that each stage takes, in percent: from, to. */
+/** The progress percentages at which each stage of a render starts and ends. */
 const SHARES = { bundle: [0, 10], render: [10, 80], encode: [80, 95] } as const;
 
 /** A progress report, with the protocol's field names. */

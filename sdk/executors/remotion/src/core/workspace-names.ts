@@ -10,15 +10,15 @@ export function allowingDash(path: unknown): unknown {
 }
 
 /**
- * Returns an error if a name in the spec looks like a host path. The protocol requires this check, although the image
- * has only one template and these fields select nothing.
+ * Returns an error if the session's execution id or template looks like a host path. The protocol requires this check,
+ * although this executor never uses these fields as paths.
  */
 export function specProblem(spec: unknown): string | undefined {
   const { template, executionId } = Object(spec) as Record<string, unknown>;
   const { name, version } = Object(template) as Record<string, unknown>;
   const fields = { executionId, template, 'template.name': name, 'template.version': version };
   for (const [field, value] of Object.entries(fields)) {
-    // Without a separator, text such as "~1.2" or "urn:a" is no path.
+    // Check only text that can be a path, so that values such as "~1.2" or "urn:a" are accepted.
     const problem = typeof value === 'string' && /[/\\\0%]|^\.\.$|^~$/.test(value) ? fileProblem(value) : undefined;
     if (problem !== undefined) return `spec.${field} ${problem.message}`;
   }

@@ -13,8 +13,8 @@ import { runWatched } from './render-watch.js';
 import type { WorkspaceOp } from './services.js';
 
 /**
- * Bytes of each stream that an answer carries, half from the beginning and half from the end. As JSON they may need six
- * times as much, and both streams must fit into one message of 4 MiB.
+ * How many bytes of stdout, and of stderr, the op's result carries: half from the beginning and half from the end. As
+ * JSON they may need six times as much, and both streams must fit into one message of 4 MiB.
  */
 export const OUTPUT_BYTES = 256 * 1024;
 /**
@@ -23,8 +23,8 @@ export const OUTPUT_BYTES = 256 * 1024;
  */
 const ERROR_OUTPUT_BYTES = { message: 3_000, details: 14_000 };
 /**
- * How long before the op's timeout the command is stopped. At the timeout the broker replies itself, without the
- * output.
+ * How long before the op's timeout the command is stopped. At the timeout itself the broker would fail the op, and the
+ * error would lack the command's output.
  */
 const ANSWER_MS = 2_000;
 
@@ -35,8 +35,8 @@ const execArgs = z.object({
 });
 
 /**
- * {command, args, timeoutSec} → {exitCode, stdout, stderr, durationMs}, and `truncated: true` when a stream was cut.
- * A `timeoutSec` of 0 is the same as none. A render reports its progress and has the stall limit.
+ * {command, args, timeoutSec} → {exitCode, stdout, stderr, durationMs}, and `truncated: true` when a stream was cut. A
+ * `timeoutSec` of 0 is the same as none. A render reports its progress, and is stopped if it makes none for `stallSec`.
  * @throws TaskError exec_not_allowed, invalid_path, timeout, memory_limit, cancelled, disk_full, container_unavailable
  */
 export const exec: WorkspaceOp = async (args, run) => {
@@ -87,7 +87,10 @@ function notAllowed(why: string): TaskError {
   return new TaskError('exec_not_allowed', `${ENGINE_PHRASES.refusedCommand}: ${why}`);
 }
 
-/** Adds a stopped command's output to its error's details, and to its message, because only that reaches a gateway. */
+/**
+ * Adds a stopped command's output to the error's details. It adds the output to the message too, because the details do
+ * not reach a gateway.
+ */
 export function withOutput(error: unknown, streams: Readonly<Record<string, OutputEnds>>): unknown {
   if (!(error instanceof TaskError)) return error;
   const used = Object.entries(streams).filter(([, stream]) => stream.total > 0);

@@ -35,7 +35,7 @@ export const hydrate: WorkspaceOp = async (args, run) => {
   const signal = AbortSignal.any([run.signal, failure.signal]);
   // Each transfer adds several listeners to the signal, so Node would warn of a leak.
   setMaxListeners(0, signal);
-  // Call `room` once, before any download begins, because it also removes partial files.
+  // Measure the free space only once, before any download begins, because `room` also removes partly written files.
   const room = await run.files.room();
   const files = { ...run.files, room: async () => room };
   const each: WorkspaceRun = { ...run, files, signal, progress: () => undefined };

@@ -18,13 +18,13 @@ import { OUTPUT_BYTES, withOutput } from './exec.js';
 import { runWatched } from './render-watch.js';
 import type { WorkspaceOp, WorkspaceRun } from './services.js';
 
-/** Largest render (Presigned URLs, default size caps). */
+/** The size limit of a rendered file. See "Presigned URLs", default size caps, in the protocol's specification. */
 const MAX_RENDER_BYTES = 2 * 1024 ** 3;
 /** How many characters of the output an error message includes. */
 const MESSAGE_LENGTH = 3_000;
 /** The progress percentage at which rendering ends and publishing begins. */
 const RENDERED_PERCENT = 95;
-/** What Remotion says about a browser that does not answer. */
+/** Matches Remotion's error messages for a browser that does not start or respond. */
 const NO_BROWSER =
   /Failed to launch the browser process|ms while (?:trying to connect to the browser|setting up the headless browser)/;
 

@@ -1,8 +1,9 @@
 /**
  * Builds the runtime image and tries it before any executor uses it.
  *
- * It imports the base if a folder is given, builds the recipe, runs the probe with the new image, and renders one
- * frame. Only then does the image get its name, so a failed build leaves the old image in use.
+ * It imports the base image if a folder is given, builds the image from the files in runtime-image/, runs the probe
+ * with the new image, and renders one frame. Only then does the image get its name, so a failed build leaves the old
+ * image in use.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -28,15 +29,18 @@ export interface BuildOrder {
   readonly image: string;
   /** A folder with a root file system. It takes the place of a base image from a registry. */
   readonly folder: string | undefined;
-  /** The base image. Default: the recipe's. */
+  /** The base image. Default: the one named in runtime-image/. */
   readonly base: string | undefined;
-  /** The version of Remotion. Default: the recipe's. */
+  /** The version of Remotion. Default: the one named in runtime-image/. */
   readonly remotion: string | undefined;
   /** Prints a line of progress. */
   say(line: string): void;
 }
 
-/** Splits an image's name into repository and tag, and derives the name of its imported base. A port is not a tag. */
+/**
+ * Splits an image's name into repository and tag, without taking a registry's port for the tag. `base` is the name for
+ * a base image that is imported from a folder.
+ */
 export function readImageName(name: string): { readonly repo: string; readonly tag: string; readonly base: string } {
   const [, repo = name, tag = 'latest'] = /^(.+):([^:/]+)$/.exec(name) ?? [];
   return { repo, tag, base: `${repo}-base` };
@@ -71,7 +75,7 @@ export async function buildRuntime(found: FoundEngine, order: BuildOrder, box: B
       )?.Id;
     const [old, made] = [await idOf(order.image), await idOf(candidate)];
     await docker.getImage(candidate).tag({ repo: name.repo, tag: name.tag });
-    // Ignore a failed removal, because the engine keeps an old image that sessions still use.
+    // Remove the previous image, and ignore a failure, because the engine refuses while sessions still use that image.
     if (old !== undefined && old !== made)
       await docker
         .getImage(old)
@@ -113,7 +117,7 @@ async function tryImage(image: string, settings: BoxSettings): Promise<void> {
   }
 }
 
-/** Sends a folder to the engine and reads its answers to the end. */
+/** Sends a folder to the engine as a tar archive, and reads the engine's response to its end. */
 async function withFolder(
   folder: string,
   send: (tar: NodeJS.ReadableStream) => Promise<NodeJS.ReadableStream>,

@@ -43,14 +43,17 @@ import { copyTemplate, packagePath } from './template.js';
 const PART = /^\.part-[0-9a-f]{18}$/;
 const MAX_ENTRIES = 20_000;
 const MAX_LIST_BYTES = 3 * 1024 ** 2;
-/** Deeper than any path that an op can name. */
+/** The depth limit of a listing. It is deeper than any path that an op can name. */
 const MAX_DEPTH = 512;
 
 const SAFELY = constants.O_NOFOLLOW | constants.O_NONBLOCK;
 
 const ledger = new Ledger(JSON.parse(process.argv[1] as string) as Quota);
 
-/** Like `above`, for an entry that is only read. It may belong to a package of the image. */
+/**
+ * Calls `work` with the descriptor of an entry's parent folder and the entry's name, for reading only. Unlike `above`,
+ * it follows the workspace's links to the packages in the image.
+ */
 function aboveReadable<T>(names: Names, work: (folder: number, name: string) => T): T {
   const real = packagePath(names);
   if (real === undefined) return above(names, false, work);
@@ -175,7 +178,7 @@ const OPS: Ops = {
         renameSync(partPath(part), inside(folder, name));
       } catch (error) {
         if (codeOf(error) === 'EISDIR') throw invalid('it is a folder');
-        // A missing source is fine if an earlier request renamed it and its response was lost.
+        // The temporary file may be missing because an earlier request has renamed it, and that response was lost.
         if (codeOf(error) !== 'ENOENT') throw error;
         if (!lookIn(folder, name).state.startsWith(`${file}:`))
           throw new Refusal('changed', 'the file was removed while it was written');
@@ -212,7 +215,8 @@ const OPS: Ops = {
   trim: ({ sinceMs }) => ledger.trim(sinceMs) ?? {},
   fill: async (layout) => {
     await copyTemplate(layout);
-    // No op can delete this folder, so a workspace whose client has deleted every file does not count as lost.
+    // Create a folder that no op can delete. An empty volume counts as a lost workspace, so the volume must not become
+    // empty when the client deletes every file.
     mkdirSync(`${ROOT}/${TEMPORARY_FOLDER}`, { mode: 0o700, recursive: true });
     return {};
   },
@@ -220,7 +224,10 @@ const OPS: Ops = {
 
 let hasSeenFiles = false;
 
-/** Rejects a volume that was emptied while its container was stopped. The container would still start on it. */
+/**
+ * Throws if the volume was emptied while its container was stopped. The engine would start the container on the empty
+ * volume without an error.
+ */
 function requireFiles(): void {
   hasSeenFiles ||= readdirSync(ROOT).length > 0;
   if (!hasSeenFiles) throw new Refusal(FILES_GONE, 'the volume is empty');

@@ -144,7 +144,7 @@ export class AgentLink {
       await container.start();
     } catch (error) {
       if (statusOf(error) === 404) throw lost('its container or its volume was removed');
-      // 304: an earlier request has started it meanwhile.
+      // Status 304 means that an earlier request has started the container meanwhile.
       if (statusOf(error) !== 304) throw error;
     }
   }
@@ -171,7 +171,7 @@ function send(connection: Connection, head: Buffer, body: Buffer): Promise<{ hea
   });
 }
 
-/** Settles the requests in their order. @returns why there are no more answers */
+/** Reads the agent's responses, and settles the waiting requests in order. @returns why the responses have ended */
 async function read(stream: Duplex, waiting: Waiting[]): Promise<Error> {
   let held: Buffer[] = [];
   let have = 0;

@@ -6,7 +6,9 @@
  */
 import type { ImageLayout } from '../../core/image-layout.js';
 
-/** Names from the root of the workspace to an entry. Never empty, `.` or `..`, and without a slash. */
+/**
+ * The components of a path, from the workspace's root to an entry. No component is empty, `.` or `..`, or has a slash.
+ */
 export type Names = readonly string[];
 
 /** The result of inspecting a path. */
@@ -45,7 +47,10 @@ export interface Usage extends Disk {
   /** What is left of the quota. Negative when it is exceeded. */
   readonly freeBytes: number;
   readonly freeFiles: number;
-  /** The time of the measurement in UTC milliseconds, by the agent's clock. The engine may run in a virtual machine. */
+  /**
+   * The time of the measurement in UTC milliseconds. It comes from the agent's clock, which may differ from the host's
+   * if the engine runs in a virtual machine.
+   */
   readonly atMs: number;
 }
 
@@ -56,7 +61,10 @@ export interface AgentOps {
   read: { ask: { names: Names; state: string; position: number; length: number }; answer: object };
   /** Makes the folders above a file that will be written. */
   prepare: { ask: { names: Names }; answer: Look };
-  /** Writes the request's body to the temporary file `part`, which position 0 creates. `file` is its inode number. */
+  /**
+   * Writes the request's body to the temporary file `part`. A write at position 0 creates that file. The response's
+   * `file` is its inode number.
+   */
   write: { ask: { part: string; position: number }; answer: { file: string } };
   /** Renames a temporary file to its final name. Repeating the request is safe. */
   finish: { ask: { part: string; file: string; names: Names }; answer: object };
@@ -71,7 +79,7 @@ export interface AgentOps {
   measure: { ask: object; answer: Usage };
   /** Reads the disk's free space, which takes only one system call. */
   disk: { ask: object; answer: Disk };
-  /** Truncates the largest files changed since `sinceMs`, to take back what exceeds the quota or the reserve. */
+  /** Truncates the largest files changed since `sinceMs`, to free what exceeds the quota or uses the disk's reserve. */
   trim: { ask: { sinceMs: number }; answer: object };
   /** Copies the template of the image into the workspace. */
   fill: { ask: ImageLayout; answer: object };
@@ -80,7 +88,10 @@ export interface AgentOps {
 /** The head of an answer: its fields, or an error of the file system or of the agent. */
 export type AgentAnswer = { readonly code: string; readonly message: string } | { readonly code?: undefined };
 
-/** Encodes a frame as buffers to write. A short frame is one buffer, because each write is forwarded separately. */
+/**
+ * Encodes a frame as buffers to write. A short frame becomes one buffer, because the container engine forwards each
+ * write separately.
+ */
 export function frame(head: Buffer, body: Buffer): Buffer[] {
   const lengths = Buffer.alloc(8);
   lengths.writeUInt32BE(head.length, 0);

@@ -21,11 +21,17 @@ import type { Disk, Quota, Usage } from './protocol.js';
 
 /** The Linux flag that opens an entry without read permission. Node has no constant for it. */
 const O_PATH = 0o10000000;
-/** Each level keeps a descriptor and some stack frames. A deeper tree counts as having too many entries. */
+/**
+ * The deepest folder level that is walked, because each level needs a file descriptor and some stack frames. A deeper
+ * tree counts as having too many entries.
+ */
 const MAX_DEPTH = 1_024;
 /** The disk space assumed for a new entry, in addition to its content. */
 const BLOCK_BYTES = 4_096;
-/** The excess that `trim` leaves, so that the workspace still shows as full after a command was stopped for that. */
+/**
+ * How far `trim` leaves a workspace over its limit, so that it still shows as full after a command was stopped for
+ * writing too much.
+ */
 const TRIM_SLACK_BYTES = 64 * 1024;
 /** The tolerance for change times, because the kernel's clock for files is coarse. */
 const TICK_MS = 10;
@@ -33,8 +39,8 @@ const TICK_MS = 10;
 /** Tracks how much of its quota one workspace has left. */
 export class Ledger {
   /**
-   * The free quota at the last measurement, minus the agent's writes since. The host measures after each command, so
-   * this does not overstate what is left for the next op.
+   * The free quota at the last measurement, minus what the agent has written since. Commands write too, but the host
+   * requests a new measurement after each command.
    */
   #free: { bytes: number; files: number } | undefined;
 

@@ -10,12 +10,16 @@ import type { Names } from './protocol.js';
 
 const PACKAGES = 'node_modules';
 /**
- * The folders that Remotion writes to. The entries of `DOWNLOADS` are linked one by one, because it holds the browser.
+ * The folders in `node_modules` that Remotion writes to. `DOWNLOADS` holds the browser, so the workspace gets a link to
+ * each of its entries.
  */
 const CACHE = '.cache';
 const DOWNLOADS = '.remotion';
 
-/** Fills a new workspace. Our own template has its links already. */
+/**
+ * Copies the template into a new workspace, and links the packages. In reelhost's own image the template already
+ * contains those links.
+ */
 export async function copyTemplate({ template, packages }: ImageLayout): Promise<void> {
   const entries = readdirSync(template).map((name) => `${template}/${name}`);
   await copy(entries.filter((path) => path !== packages));
