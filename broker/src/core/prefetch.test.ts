@@ -1,5 +1,5 @@
 /**
- * Jobs that wait at their executor, decided by the core alone. docs/reference/local-protocol.md, Prefetch.
+ * Jobs that wait at their executor, decided by the core alone. docs/reference/executor-protocol.md, Prefetch.
  */
 import { expect, it } from 'vitest';
 import { CoreBench } from '../../tests/core-bench.js';

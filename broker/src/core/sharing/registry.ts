@@ -1,6 +1,6 @@
 /**
  * Registers the tasks of executors, and sends the list of executors to subscribers. Each update has the whole list, and
- * several changes share one update. docs/reference/local-protocol.md, Registration, Registry.
+ * several changes share one update. docs/reference/local-protocol.md, Registry and inspection.
  */
 
 import type { RegisterTasks, TaskDeclaration } from '@reelhost/protocol';
