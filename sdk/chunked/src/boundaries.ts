@@ -12,24 +12,35 @@ export interface Chunk {
   readonly part: Part;
 }
 
-/** The packets that a chunk needs to decode its frames. The run starts with a keyframe. */
+/** The consecutive input packets that a chunk needs to decode its frames. The first packet is a keyframe. */
 export interface Part {
   readonly pts: number;
   /** The decoding timestamp of the first packet. Null if that packet is the stream's first keyframe. */
   readonly dts: number | null;
-  /** The keyframe before, as a target for inexact seeks. Null if reading should start at the beginning. */
+  /**
+   * The timestamp of the keyframe before the first packet, as a target for inexact seeks. Null if reading should start
+   * at the beginning of the stream.
+   */
   readonly previousKeyPts: number | null;
   readonly packets: number;
   readonly bytes: number;
   readonly checksum: number;
-  /** False if a packet has no timestamp, as the second field of a frame may. Cutting the part then invents one. */
+  /**
+   * False if a packet has no timestamp, as can happen to the second field of an interlaced frame. ffmpeg then invents a
+   * timestamp when it copies these packets into a file.
+   */
   readonly isTimed: boolean;
 }
 
-/** The packets added after a part's last needed one, because a decoder may delay its output by this many frames. */
+/**
+ * The number of packets added after the last one that a chunk needs, because a decoder may delay its output by this
+ * many frames.
+ */
 const TAIL_PACKETS = 16;
 
-/** The first index whose value is at least `wanted`, or `length`. */
+/**
+ * Returns the first index whose value is at least `wanted`, or `length` if there is none. The values must be sorted.
+ */
 function lowerBound(length: number, valueAt: (index: number) => number, wanted: number): number {
   let [low, high] = [0, length];
   while (low < high) {
@@ -100,13 +111,16 @@ export class Timeline {
     }
   }
 
-  /** Returns a part at the first keyframe where one of these chunks starts to decode, ignoring the stream's first. */
+  /**
+   * Returns the packets of the first frame in `starts` whose decoding begins at a keyframe other than the stream's
+   * first. Undefined if there is no such frame.
+   */
   firstCut(starts: readonly number[]): Part | undefined {
     const pts = starts.map(this.frame).find((each) => this.#keyAtOrBefore(each) > 0);
     return pts === undefined ? undefined : this.#part(pts, pts);
   }
 
-  /** Builds the chunks. Each one's part also covers `before` frames before the chunk and `after` frames after it. */
+  /** Builds the chunks. A chunk's packets also cover `before` frames before the chunk and `after` frames after it. */
   chunks(starts: readonly number[], before: number, after: number): Chunk[] {
     return starts.map((start, index) => {
       const end = starts[index + 1] ?? this.frames.length;
@@ -120,7 +134,7 @@ export class Timeline {
     const { packets } = this;
     const key = this.#keyAtOrBefore(fromPts);
     const first = this.#keys[key] ?? 0;
-    // In an open GOP, frames follow the next keyframe but are shown before it.
+    // Search past the next keyframe, because in an open GOP some frames are stored after it but shown before it.
     let last = (this.#keys[this.#keyAtOrBefore(toPts) + 2] ?? packets.length) - 1;
     while (last > first && !(packets.pts.at(last) <= toPts)) last -= 1;
     const count = Math.min(last + 1 + TAIL_PACKETS, packets.length) - first;

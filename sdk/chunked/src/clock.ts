@@ -18,7 +18,7 @@ export function elapsedSec(plan: ChunkPlan, pts: number): number {
   return onGrid(plan, plan.fillsGrid && ticks > 0 ? pts * tickSec - plan.zeroSec : ticks * tickSec);
 }
 
-/** {@link elapsedSec} of each frame that these chunks must produce. */
+/** Yields, for each frame that these chunks must produce, the seconds since the video's first frame. */
 export function* frameTimes(plan: ChunkPlan, chunks: readonly Chunk[]): Generator<number> {
   for (const chunk of chunks) {
     let { pts, gaps } = chunk;

@@ -28,7 +28,10 @@ export const VIDEO_OPTIONS = names(`${ENCODER} crf qp preset tune level pix_fmt 
 export const AUDIO_OPTIONS =
   names(`${ENCODER} ar ac sample_fmt channel_layout ch_layout compression_level vbr application
   cutoff mapping_family aac_coder aac_pns frame_duration dialnorm`);
-/** The muxer's options. The join takes them unchanged, because its streams have the same order as in one pass. */
+/**
+ * The muxer's options. The command that joins the chunks takes them unchanged, because its streams have the same order
+ * as in an unchunked encode.
+ */
 export const MUXER_OPTIONS =
   names(`movflags brand tag metadata map_metadata map_chapters attach timecode write_tmcd strict
   max_muxing_queue_size max_interleave_delta default_mode reserve_index_space cues_to_front`);

@@ -1,4 +1,4 @@
-/** Decides whether an encoder's settings give each chunk the quality of one pass. */
+/** Decides whether an encoder's settings give each chunk the same quality as an unchunked encode. */
 import { parameterKey } from '@reelhost/media/internal';
 import type { Container } from './command.js';
 import { NotChunkable } from './not-chunkable.js';
@@ -23,7 +23,7 @@ const BY_CODEC = new Map([
 /** The longest keyframe interval that counts as fixed. A longer one, such as `-g 9999`, only asks for few keyframes. */
 const MAX_FIXED_GOP = 600;
 const PARAMETERS = /-params$|^x264opts$/;
-/** Encoder parameters that spread bits over time, count frames or use a file. */
+/** Matches encoder parameters that rule out chunks, because they spread bits over time, count frames or use a file. */
 const SPANS_CHUNKS =
   /(?:^|:)(?:--)?(vbv|bitrate|pass|stats|zone|qpfile|analysis|dolby|dhdr10|csv|nal.hrd|hrd|rc(?==[^0])|tbr|mbr|force.key|chunk|fps)/;
 

@@ -23,9 +23,9 @@ const WINDOWED = ['tmix', 'atadenoise', 'deflicker'];
 /** The largest default window of the `WINDOWED` filters, in frames. */
 const DEFAULT_WINDOW = 9;
 /**
- * The filters that can be chunked only as presets use them, with the number of frames that each must see around a
- * chunk. `idet` votes on four frames, and may classify a frame differently if all its context is ambiguous. A user's
- * own `idet` is therefore not chunked.
+ * The filters that are chunked only in a preset, with the number of frames that each must see around a chunk. A user's
+ * own `idet` is not chunked, because that filter decides by the last four frames, and in a chunk it may classify a
+ * frame differently if all the frames around it are ambiguous.
  */
 const OF_PRESETS = new Map(Object.entries({ idet: 12, fps: 2, tpad: 0, trim: 0 }));
 /**

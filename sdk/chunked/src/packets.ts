@@ -64,8 +64,8 @@ export class Packets {
   }
 
   /**
-   * Excludes second fields from the frames, because H.264 may have a packet for each field. A second field has no
-   * timestamp, or one within the frame of the first.
+   * Excludes the second field of each interlaced frame from the list of frames, because H.264 may have a packet for
+   * each field. A second field has no timestamp, or one that is less than a frame after that of the first field.
    */
   hideSecondFields(frameTicks: number): void {
     for (let at = this.firstKey + 1; at < this.length; at += 1) {
@@ -103,7 +103,10 @@ export class Packets {
 const HEADER =
   'codec_name,profile,width,height,pix_fmt,sample_aspect_ratio,color_range,color_space,time_base,extradata_hash';
 
-/** Returns the input options for a demuxer. An MPEG program stream, as on a DVD, omits some frames' timestamps. */
+/**
+ * Returns the input options for a demuxer. They make ffmpeg generate timestamps for an MPEG program stream, as on a
+ * DVD, because that format omits those of some frames.
+ */
 export function readingOptions(demuxer: string): string[] {
   return demuxer === 'mpeg' ? ['-fflags', '+genpts'] : [];
 }

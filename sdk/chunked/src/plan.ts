@@ -40,22 +40,25 @@ export interface ChunkPlan extends FilterChain {
   readonly joinOptions: Options;
   readonly muxerOptions: readonly string[];
   readonly container: Container;
-  /** The extensions, without a dot, that the files of parts, chunks and audio must have. */
+  /** The extensions, without a dot, for the files that hold a chunk's input packets, an encoded chunk and the audio. */
   readonly partExtension: string;
   readonly chunkExtension: string;
   readonly audioExtension: string;
   readonly demuxer: string;
   readonly videoIndex: number;
   readonly timeBase: string;
-  /** The frame period, if the input's time base only approximates it. Frames are then moved onto its grid. */
+  /**
+   * The duration of one frame, if the input's time base can only approximate it. Each frame's time is then rounded to a
+   * whole number of these durations (the "grid").
+   */
   readonly grid: string | null;
-  /** Whether a preset converts to a constant frame rate, so that each position on the grid gets a frame. */
+  /** Whether a preset converts to a constant frame rate, so that the output has a frame at each multiple of `grid`. */
   readonly fillsGrid: boolean;
   /** Whether a preset repeats the last frame to fill its duration. ffmpeg releases differ in the number of repeats. */
   readonly repeatsLastFrame: boolean;
   /** The input's start time, from which `-ss` counts. */
   readonly startSec: number;
-  /** The time of the input that is zero in the output. */
+  /** The time in the input that becomes time zero in the output. */
   readonly zeroSec: number;
   readonly durationSec: number;
   readonly notices: readonly Notice[];
@@ -106,7 +109,8 @@ export async function planChunks(request: ChunkRequest, ffprobe: StreamingFfprob
   const slack = Math.min(1, 0.001 / tickSec);
   const isConstant = frames.every((pts, at) => Math.abs(pts - frame(0) - at * period) < slack);
   const holds = filters.some((each) => nameOf(each) === 'tpad');
-  // A preset's `fps` changes nothing if the input has that rate.
+  // Drop a preset's `fps` filter unless it adds or removes frames. It does neither if the input already has that
+  // constant rate and its last frame is not repeated.
   const fillsGrid = r !== undefined && (holds || !isConstant);
   const chain = validateFilters(
     filters.filter((each) => fillsGrid || nameOf(each) !== 'fps'),
@@ -122,7 +126,7 @@ export async function planChunks(request: ChunkRequest, ffprobe: StreamingFfprob
   }
   const rate = perSec * (chain.doublesFrames ? 2 : 1);
   const startSec = numberOf(format.start_time);
-  // In MPEG streams, ffmpeg starts its clock with the earliest stream that it uses.
+  // Collect the start times of the selected streams, because for MPEG input ffmpeg takes the earliest as time zero.
   const usedStarts = tracks.flatMap(({ index }) => streams[index]?.start_time ?? []).map(Number);
   const message = 'the frame rate varies; chunks keep every frame, where one pass may drop or repeat some';
   return {
@@ -206,7 +210,10 @@ function muxerOptionsOf({ options }: Command): string[] {
   });
 }
 
-/** Returns the nominal frame rate, or like ffmpeg the average if the nominal one counts fields or is a time base. */
+/**
+ * Returns the stream's stated frame rate. Like ffmpeg, it returns the average rate instead if the stated one counts
+ * fields, or is so high that it can only be a time base.
+ */
 function rateOf({ r_frame_rate: nominal = '', avg_frame_rate: average = '' }: Stream): string {
   const countsFields = Math.abs(numberOf(nominal) - 2 * numberOf(average)) < 0.01;
   const isTimeBase = numberOf(nominal) > 210 && numberOf(average) > 0 && numberOf(average) < 70;

@@ -1,13 +1,13 @@
 /** Rewrites the options of a preset's single pass into the forms that chunks need. */
 import type { Option } from './command.js';
 
-/** The filter with which a preset keeps the frames of a video that starts at a constant rate. */
+/** Matches the `fps` filter that a preset uses for a video whose first frames have a constant rate. */
 const KEEPS_FRAMES = /(?<=^|,)fps=(\d+\/\d+)(?::round=\w+)?(?=,|$)/;
 const OVERLOAD_PROTECTION = /:rematrix_maxval=[\d.]+|,alimiter=[^,]+/g;
 
 /**
- * Rewrites a preset's constant-rate options into their form for a variable rate. A preset estimates the rate from the
- * first frames only, whereas the chunk planner sees every frame and decides for itself.
+ * Replaces a preset's options for a constant-rate input with those for a variable-rate input. A preset estimates the
+ * rate from the first frames only, whereas the chunk planner sees every frame and decides for itself.
  */
 export function withFilledGrid(options: readonly Option[]): readonly Option[] {
   const filter = options.find(({ name, value }) => name === 'filter' && KEEPS_FRAMES.test(value));

@@ -25,8 +25,8 @@ export class Results<Finished extends FinishedChunk> {
   }
 
   /**
-   * Records the header that a host produced. One change is allowed, because an upgrade can cause it. A second change is
-   * blamed on the input.
+   * Records the codec header that a host produced. A host's header may change once, because an upgrade can cause that.
+   * A second change is taken to mean that the input's format changes midway.
    * @throws NotChunkable
    */
   noteHost({ host, header }: Finished): void {

@@ -34,8 +34,8 @@ export async function fieldsOf(
 }
 
 /**
- * Checks whether the keyframe of `part` is a whole picture. With intra refresh it is not, and a chunk must then start
- * decoding one keyframe earlier.
+ * Checks whether the keyframe at the start of `part` decodes to a whole picture. With intra refresh it does not, and a
+ * chunk must then start decoding one keyframe earlier.
  */
 export async function hasCleanKeyframes(
   part: Part | undefined,

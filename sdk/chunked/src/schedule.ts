@@ -20,7 +20,10 @@ export interface Attempt {
 export interface ChunkRunner<Finished extends FinishedChunk> {
   /** Counts the hosts outside `avoid` that could encode a chunk, and their free slots. */
   capacity(avoid: readonly string[]): Promise<{ readonly hosts: number; readonly freeSlots: number }>;
-  /** Resolves when the chunk is verified and durable. It must survive host failures: a rejection can end the encode. */
+  /**
+   * Encodes a chunk, and resolves when it is verified and durable. The implementation must handle host failures itself,
+   * because a rejection can end the whole encode.
+   */
   encode(attempt: Attempt): Promise<Finished>;
 }
 
@@ -41,9 +44,12 @@ interface Running {
 }
 
 const POLL_MS = 500;
-/** The number of jobs queued beyond the free slots, so that no host idles while the next part is cut. */
+/** The number of jobs queued beyond the free slots, so that no host idles while the next chunk's input is extracted. */
 const QUEUED_AHEAD = 2;
-/** A chunk that has taken this many times the usual time gets a second copy, whatever progress it reports. */
+/**
+ * A chunk gets a second, parallel attempt once it has run this many times as long as the median encoding speed
+ * predicts, whatever progress it reports.
+ */
 const LATE_FACTOR = 2;
 
 /**
@@ -134,7 +140,7 @@ class Schedule<Finished extends FinishedChunk> {
     this.#start(slow.chunk, avoid, slow.host);
   }
 
-  /** Whether a copy that starts now would probably finish first. */
+  /** Whether a second attempt that starts now would probably finish this chunk before the running attempt does. */
   #isSlow({ chunk, host, startedAt, share }: Running): boolean {
     const median = this.#msPerFrame.sort((a, b) => a - b)[(this.#msPerFrame.length - 1) >> 1] ?? 0;
     const [usualMs, elapsedMs] = [median * chunk.gaps.length, performance.now() - startedAt];

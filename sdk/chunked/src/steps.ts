@@ -22,14 +22,15 @@ export interface EncodeFiles extends StepFiles {
 export interface JoinFiles extends StepFiles {
   /** A file with the text of {@link concatList}. */
   readonly list: string;
-  /** The output of {@link audioArgv}. Unused if there is none. */
+  /** The file that the command from {@link audioArgv} has written. Unused if no audio is encoded. */
   readonly audio: string;
 }
 
 /** The minimum timescale of a chunk's track. A coarser one would round the video's offset audibly. */
 const MIN_TIMESCALE = 10_000;
 /**
- * The offset of intermediate audio in Matroska, which would shift audio that starts before zero. The join undoes it.
+ * The offset added to the timestamps of intermediate audio in Matroska, because that container would shift audio that
+ * starts before zero. The join subtracts the offset again.
  */
 const MATROSKA_OFFSET_SEC = 100;
 
@@ -47,8 +48,8 @@ function seek({ timeBase, startSec }: ChunkPlan, pts: number | null): string[] {
 }
 
 /**
- * Returns the input options that make `time` zero. MPEG streams get 2 µs more, because ffmpeg 5 chooses another offset
- * if it equals the stream's start time exactly.
+ * Returns the input options that shift the timestamps so that `time` becomes zero. MPEG streams are shifted by 2 µs
+ * more, because ffmpeg 5 replaces an offset that equals the stream's start time exactly.
  */
 function zeroAt({ demuxer }: ChunkPlan, time: number): string[] {
   return ['-itsoffset', seconds(-time - (demuxer.startsWith('mpeg') ? 2e-6 : 0))];
@@ -57,7 +58,8 @@ function zeroAt({ demuxer }: ChunkPlan, time: number): string[] {
 /** Copies the packets that a chunk needs into a file with `plan.partExtension`, for another host. */
 export function cutArgv(plan: ChunkPlan, { index, part }: Chunk, { input, output }: StepFiles): string[] {
   const timescale = `-video_track_timescale ${plan.timeBase.split('/')[1]} -use_editlist 0`;
-  // Shift negative timestamps, which occur before the clock wraps, because the output's `-ss` cannot be negative.
+  // Shift negative timestamps above zero, because the output's `-ss` cannot be negative. They occur before the point
+  // where a stream's timestamps wrap around.
   const liftSec = Math.max(0, Math.ceil(1 - (plan.chunks[0]?.part.pts ?? 0) * numberOf(plan.timeBase)));
   return [
     ...[
@@ -71,7 +73,8 @@ export function cutArgv(plan: ChunkPlan, { index, part }: Chunk, { input, output
       '-i',
       fileArgument(input),
     ],
-    // The last cut reads to the end, so that ffmpeg reports a read error at which the packet list may have stopped.
+    // For the last chunk, also read the input to its end. ffmpeg then reports any read error that made ffprobe's packet
+    // list end early.
     ...(index === plan.chunks.length - 1 ? words(`-map 0:${plan.videoIndex} -c copy -f null -`) : []),
     ...words(`-map 0:${plan.videoIndex} -map_chapters -1 -map_metadata -1 -c copy`),
     ...(part.dts === null ? [] : ['-ss', seconds((part.dts - 0.5) * numberOf(plan.timeBase) + liftSec - 1e-6)]),
@@ -112,7 +115,7 @@ export function encodeArgv(
   ];
 }
 
-/** The plan's filters, with the trims that leave a chunk its own frames. */
+/** Returns the plan's filters, with added `trim` filters that drop the frames outside this chunk. */
 function filtersOf(plan: ChunkPlan, chunk: Chunk, zeroSec: number): string[] {
   const { chunks, fillsGrid } = plan;
   const tickSec = numberOf(plan.timeBase);
@@ -121,8 +124,8 @@ function filtersOf(plan: ChunkPlan, chunk: Chunk, zeroSec: number): string[] {
   const startOf = ({ index, pts, gaps }: Chunk): string => before(pts, chunks[index - 1]?.gaps.at(-1) ?? gaps[0]);
   const endOf = (each: Chunk): string => before(each.pts + chunkDurationSec(plan, each) / tickSec, each.gaps.at(-1));
   const next = chunks[chunk.index + 1];
-  // Only the last chunk keeps `tpad`, which repeats the video's last frame. In the first chunk, a constant rate starts
-  // at zero even if the video starts later.
+  // Only the last chunk keeps `tpad`, which repeats the video's last frame. The first chunk's `fps` filter starts its
+  // output at time zero, even if the video starts later.
   const filters = plan.filters
     .filter((filter) => next === undefined || nameOf(filter) !== 'tpad')
     .map((filter) => (chunk.index === 0 && nameOf(filter) === 'fps' ? `${filter}:start_time=0` : filter));
@@ -138,7 +141,7 @@ function filtersOf(plan: ChunkPlan, chunk: Chunk, zeroSec: number): string[] {
 export function audioArgv(plan: ChunkPlan, { input, output }: StepFiles): string[] | undefined {
   const tracks = plan.tracks.filter(({ from }) => from === 'audio');
   if (tracks.length === 0) return undefined;
-  // Map the other tracks too, because the clock of an MPEG stream starts with the earliest stream in use.
+  // For MPEG input, map the other tracks too, because ffmpeg takes the start of the earliest mapped one as time zero.
   const others = plan.tracks.filter(({ from }) => from !== 'audio').flatMap(({ index }) => ['-map', `0:${index}`]);
   return [
     ...[...LOGGING, '-y', '-i', fileArgument(input)],
@@ -184,7 +187,8 @@ export function joinArgv(plan: ChunkPlan, { input, list, audio, output }: JoinFi
     const { from, index, options, disposition, isRotated } = track;
     const source = { chunks: '1:0', audio: `2:${encodedAudio.indexOf(track)}`, input: `0:${index}` }[from];
     const own = { chunks: { c: 'copy', ...plan.joinOptions }, audio: { c: 'copy' }, input: options }[from];
-    // Spell `ROTATE` in upper case, because ffmpeg intercepts the lower-case name and would keep the tag.
+    // Clear the `ROTATE` tag under its upper-case name, because ffmpeg intercepts the lower-case name and would keep
+    // the tag.
     const staleTags = from === 'input' ? [] : ['encoder=', ...(isRotated ? ['ROTATE='] : [])];
     return [
       ...['-map', source, ...optionsFor(at, { ...own, disposition })],

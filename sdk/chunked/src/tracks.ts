@@ -13,7 +13,10 @@ export interface Track {
   readonly from: 'chunks' | 'audio' | 'input';
   readonly options: Options;
   readonly disposition: string;
-  /** Whether the input stream has a rotation. ffmpeg 4 also keeps it in a tag, which is wrong for upright frames. */
+  /**
+   * Whether the input stream has a rotation. ffmpeg 4 also copies it into a tag of the output, which is wrong once the
+   * frames have been turned upright.
+   */
   readonly isRotated: boolean;
 }
 

@@ -19,13 +19,18 @@ export async function verifyPlannedEnd(plan: ChunkPlan, input: string, ffprobe: 
   const { pts, gaps, part } = plan.chunks.at(-1) as Chunk;
   const fromSec = part.pts * numberOf(plan.timeBase);
   const packets = await listPackets(ffprobe, input, { stream: plan.videoIndex, demuxer: plan.demuxer, fromSec });
-  // The margin allows for rounded timestamps, and leaves out the second field of the last frame.
+  // Put the limit a quarter of a frame before the planned end, so that neither a rounded timestamp nor the second field
+  // of the last frame counts as a further frame.
   const end = gaps.reduce((sum, gap) => sum + gap, pts) - (gaps.at(-1) ?? 0) / 4;
   if (packets.frames().some((each) => each > end))
     throw new NotChunkable('ffprobe stopped before the end of the input, as it does after a read error');
 }
 
-/** Checks that a cut part has the planned packets. @returns the `partShiftSec` for `encodeArgv` @throws NotChunkable */
+/**
+ * Checks that the file written by the command from `cutArgv` has the chunk's planned input packets.
+ * @returns the `partShiftSec` for `encodeArgv`
+ * @throws NotChunkable
+ */
 export async function verifyPart(
   plan: ChunkPlan,
   { index, part }: Chunk,

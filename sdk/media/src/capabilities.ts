@@ -8,7 +8,7 @@ export interface Capabilities {
   readonly decoders?: readonly string[];
 }
 
-/** The first git revisions that are sure to have what these releases have. */
+/** The first git revisions of ffmpeg that are sure to have the features of releases 5.1 and 6.1. */
 const REVISION_OF_5_1 = 107_500;
 const REVISION_OF_6_1 = 113_000;
 

@@ -31,7 +31,7 @@ const NOISE: readonly RegExp[] = [
   /^(?:No bit rate set|Opening '|concealing \d|Timestamps are unset|No pixel format specified|Use -pix_fmt)/,
 ];
 
-/** What the upper layers log after a fatal error. */
+/** Matches the lines that ffmpeg logs as a consequence of a fatal error, and that do not name its cause. */
 const CONSEQUENCES: readonly RegExp[] = [
   /^Error (?:(?:re)?initializing|opening (?:input|output|filters)|while (?:opening|filtering|processing)|configuring)/,
   /^Error (?:selecting|splitting|parsing (?:options|global|filterchain|a filter)|binding|sending frames|flushing)/,
@@ -42,10 +42,10 @@ const CONSEQUENCES: readonly RegExp[] = [
   /^(?:ff_frame_thread_encoder_init failed|(?:video|audio|subtitle) encoding failed)/i,
 ];
 
-/** An error of the operating system needs no further cause. */
+/** Matches an error of the operating system, which explains a failure without any earlier line of the log. */
 const SYSTEM_ERROR =
   /: (?:No space left on device|Disk quota exceeded|File too large|Broken pipe|Read-only file system)$/;
-/** How ffprobe, and ffmpeg before 6.1, end when a file does not open. */
+/** Matches the last line of ffprobe, and of ffmpeg before 6.1, when a file cannot be opened. */
 const FILE_ERROR =
   /: (?:Invalid data found when processing input|Invalid argument|No such file or directory|Operation not permitted|End of file)$/;
 /**
@@ -63,7 +63,8 @@ export function failureReason(log: string): string | undefined {
     .slice(-MAX_LOG_CHARACTERS)
     .split(/[\r\n]+/)
     .flatMap(parseLine);
-  // ffmpeg indents details. Another program may indent all that it prints.
+  // Skip indented lines, which are details in ffmpeg's log. If all lines are indented, as another program's may be,
+  // take the last one.
   const reason = lines.some(({ text }) => /^\S/.test(text))
     ? pick(lines.filter(({ text }) => !NOISE.some((noise) => noise.test(text))))
     : lines.findLast(({ text }) => text !== '')?.text.trim();
@@ -92,7 +93,7 @@ function pick(lines: readonly Line[]): string | undefined {
   const file = lines.map(({ text }) => /^Error opening input file (.+)\.$/.exec(text)?.[1]).find(Boolean);
   const error = /^Error opening input: (.+)/.exec(consequence)?.[1];
   if (file !== undefined && error !== undefined) return withCause(`${file}: ${error}`, cause);
-  // ffmpeg 9 omits the value of `-map` from the cause, so take it from the consequence.
+  // ffmpeg 9 omits the value of `-map` from the line with the cause, so take it from the error that follows.
   const map = /^Failed to set value ('[^']+') for option 'map'/.exec(consequence)?.[1];
   return cause?.replace("map ''", () => `map ${map ?? "''"}`) ?? consequence;
 }

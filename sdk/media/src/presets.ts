@@ -48,7 +48,7 @@ export const PRESETS: readonly Preset[] = [
       codec: 'hevc',
       pixelFormat: 'yuv420p10le',
       toSdr: false,
-      // Players do not deinterlace H.265. A frame per field loses no motion.
+      // Deinterlace, because players do not do so for H.265. Making a frame from each field loses no motion.
       deinterlace: 'fields',
       timing: 'exact',
       options: '-c:v libx265 -preset medium -crf 22'.split(' '),
@@ -64,7 +64,7 @@ export const PRESETS: readonly Preset[] = [
     video: {
       codec: 'prores',
       pixelFormat: 'yuv422p10le',
-      // An editor treats the proxy as it treats the original, so colours and fields must match.
+      // Keep the original's colours and interlacing, because a video editor treats the proxy as it treats the original.
       toSdr: false,
       deinterlace: false,
       timing: 'constant',

@@ -1,7 +1,8 @@
 /**
- * Decides how to encode: whether in chunks, by which recipe, and when to fall back. A runner decides only where the
- * programs run. Order of events: chunk length → recipe → plan, chunks, audio, join → verification. `NotChunkable` at
- * any point leads to one unchunked encode.
+ * Decides whether to encode in chunks, with which commands, and when to fall back to an unchunked encode. The caller's
+ * `EncodeRunner` decides only where the programs run. An encode chooses the chunk length and the commands, plans the
+ * chunks, encodes them and the audio, joins them, and verifies the output. `NotChunkable` at any point leads to one
+ * unchunked encode.
  */
 import { basename } from 'node:path';
 import {
@@ -32,11 +33,11 @@ export interface EncodeOrder extends Pick<PipelineOrder, 'cwd' | 'signal' | 'onP
   readonly chunkSec: number | 'off' | undefined;
 }
 
-/** Where an encode runs: on this host or on a fleet. The encode ends in either `joined` or `unchunked`. */
+/** Runs an encode on this host or on a fleet. A successful encode ends with a call of `joined` or `unchunked`. */
 export interface EncodeRunner<Result> extends Programs {
   /** Prepares the folder from which the encode resumes. Called only if chunks are tried. */
   open(): Promise<Pick<PipelineOrder, 'workDir' | 'output' | 'alsoReads' | 'reclaimableBytes'>>;
-  /** @throws NotChunkable */
+  /** Creates the runner that encodes this plan's chunks. @throws NotChunkable */
   chunks(plan: ChunkPlan, source: ChunkSource): PipelineRunner;
   /** Takes over the verified output. */
   joined(joined: Joined): Promise<Result>;
@@ -65,7 +66,7 @@ export interface Fallback {
   readonly recipe: Recipe | undefined;
 }
 
-/** The maximum number of entries that the argv validator accepts in the join's concat list. */
+/** The maximum number of chunks. It keeps the list of chunks for the join below the argv validator's limit of 1 MiB. */
 const MAX_CHUNKS = 10_000;
 
 /**
@@ -116,8 +117,8 @@ async function choose(programs: Programs, order: EncodeOrder): Promise<Choice | 
     return chunkSec === undefined ? undefined : { chunkSec, recipe: presetRecipe(request, ffprobe) };
   }
   const { input, preset } = request;
-  // Leave the capabilities unknown, because routing finds runners with the needed encoders and filters, and each chunk
-  // gets the options for its runner's ffmpeg version.
+  // Leave ffmpeg's capabilities unknown, because the gateway finds runners with the needed encoders and filters, and
+  // each chunk gets the options for its runner's ffmpeg version.
   const capabilities = { version: '', encoders: [], filters: [] };
   const probed = { ...request, capabilities, probe: await probeMedia(input, ffprobe, basename(input)) };
   const chunkSec = wanted ?? defaultChunkSec(probed);

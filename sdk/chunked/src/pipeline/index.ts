@@ -61,8 +61,8 @@ export class InputChanged extends Error {
 /** The version of the work folder's format. Raise it when the stored plan or the records change their form. */
 const FORMAT = 2;
 /**
- * The output rate that the first check of free space assumes at most (2 Mbit/s), because the real size is unknown until
- * the chunks exist. The check before the join uses their real size.
+ * The maximum output rate (2 Mbit/s) that the check of free space before the encode assumes, because the real size is
+ * unknown until the chunks exist. The check before the join uses their real size.
  */
 const ASSUMED_BYTES_PER_SEC = 250_000;
 /** How much of the end of a step's log is kept and recorded. The log is checked before it is cut. */
@@ -94,7 +94,10 @@ export async function encodeInChunks(order: PipelineOrder): Promise<PipelineResu
   }
 }
 
-/** Returns the stored plan, or makes one. An earlier release's plan keeps its chunks but gets new audio and tags. */
+/**
+ * Returns the stored plan, or makes one. If an earlier reelhost release stored the plan for different audio or tag
+ * options, its chunks are kept, and its tracks and muxer options are planned again.
+ */
 async function planIn(folder: WorkFolder, order: PipelineOrder, commandStamp: string): Promise<ChunkPlan> {
   const { plan: stored, commandStamp: storedStamp = folder.stamp } = folder.found[0] ?? {};
   if (stored !== undefined && storedStamp === commandStamp) return stored;
@@ -183,7 +186,8 @@ class Pipeline {
     // Remove the output of an interrupted join first, so that its space counts as free.
     await rm(path, { force: true });
     await expectSpace(dirname(path), bytes - ((await this.order.reclaimableBytes?.(dirname(path), bytes)) ?? 0));
-    // Flush the list, because the join may be a durable job that restarts after a power cut before this code does.
+    // Flush the list of chunks, because after a power cut the join's job may restart before this code rewrites the
+    // list.
     await writeFile(resolve(cwd, list), concatList(plan, chunks), { flush: true });
     const log = await this.#step('join', joinArgv(plan, { input, list, audio, output }));
     await Promise.all([verifyJoined(plan, output, ffprobe), flush(path)]);

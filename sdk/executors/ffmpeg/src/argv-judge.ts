@@ -86,8 +86,8 @@ export async function judgeArgv(
 
 /**
  * Starts the time limit of one validation. It counts timer ticks instead of reading a clock, so a flush that blocks
- * this event loop costs only one tick. Ticks at which the thread sleeps are free, up to `MAX_DISK_WAIT_MS`, because the
- * validator is synchronous and so must be waiting for a disk.
+ * this event loop counts as only one tick. Ticks at which the validator's thread sleeps are not counted, up to
+ * `MAX_DISK_WAIT_MS`, because the validator is synchronous and so must be waiting for a disk.
  */
 function startDeadline({ systemId }: Thread, maxMs: number): { deadline: AbortSignal; timer: NodeJS.Timeout } {
   const controller = new AbortController();
@@ -102,7 +102,8 @@ function startDeadline({ systemId }: Thread, maxMs: number): { deadline: AbortSi
 }
 
 /**
- * Prefixes a refusal of a file's content with the phrase by which an engine tells a bad upload from a platform fault.
+ * If a session file was refused for its content, prefixes the message with a fixed phrase. An engine client uses that
+ * phrase to distinguish a bad upload from a fault of the platform.
  */
 function forEngine(refusal: Denial, { session }: ArgvOrder): Denial {
   if (typeof session !== 'string' || !/^(?:content|list)\./.test(refusal.rule)) return refusal;

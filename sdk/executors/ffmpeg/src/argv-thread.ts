@@ -23,8 +23,8 @@ parentPort?.on('message', ({ tool, argv, session, version, local, pins }: ArgvOr
     pinned,
     local: typeof session === 'string' ? undefined : local,
   });
-  // Throw a disk error only after a refusal, because the validator also checks the neighbours of some outputs, and an
-  // unreadable neighbour must not fail the command.
+  // Throw a disk error only if the argv was refused. The validator also checks other files in the folders of some
+  // outputs, and an unreadable one among those must not fail the command.
   if (verdict.verdict === 'deny' && diskError !== undefined) throw diskError;
   let answer: ArgvAnswer = verdict;
   if (verdict.verdict === 'allow') {

@@ -12,8 +12,9 @@ const POLL_MS = 250;
 const FONTS_AT_START = listFonts();
 
 /**
- * If the folder is missing, waits until all fonts are back, because subtitles would silently lack a half-written one.
- * It returns after {@link MAX_INSTALL_WAIT_MS} in any case. @throws TaskError the reason of `signal`
+ * If the font folder is missing, waits until all fonts are back at their full size, because subtitles would silently
+ * lack a half-written font. It returns after {@link MAX_INSTALL_WAIT_MS} in any case.
+ * @throws TaskError the reason of `signal`
  */
 export async function waitForFonts(signal: AbortSignal): Promise<void> {
   if (existsSync(FONT_FOLDER)) return;

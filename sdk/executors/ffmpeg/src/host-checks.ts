@@ -20,7 +20,7 @@ import { openToolchain, sandboxFix, sandboxReasons, type Toolchain } from './too
 
 type Variables = Readonly<Record<string, string | undefined>>;
 
-/** The parts that some builds of ffmpeg leave out, and what needs each. */
+/** The encoders, decoders and filters that some builds of ffmpeg leave out, each with the feature that needs it. */
 const NEEDED: Readonly<Record<'encoders' | 'decoders' | 'filters', Readonly<Record<string, string>>>> = {
   encoders: {
     libx264: 'the MP4 presets and most gateway jobs',

@@ -94,14 +94,14 @@ function runJob(job: LocalJob): Promise<JsonObject> {
 async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
   const { job, disks } = coordinator;
   const { order, stateDir, context, services } = job;
-  // Run one sweep at a time, because a sweep that is still removing this job's old folder would also remove the new
-  // one.
+  // Run only one cleanup of abandoned work folders at a time, because a cleanup that is still removing this job's old
+  // folder would also remove its new one.
   await turns.run('sweep', () => sweepWorkFolders(stateDir));
   if (order.clears !== undefined && order.gateway !== undefined) {
     const { clears, gateway } = order;
     const { clearFleet } = await import('./chunked/fleet-run.js');
-    // Clear only a job that has ended, because a retry clears its own leftovers. A retry that starts during the
-    // clearing waits for its turn, or it would lose its new jobs at the gateway.
+    // Clear a job's work at the gateway only if that job has ended, because a retry clears its own leftovers. A retry
+    // that starts meanwhile waits until the clearing is done, or it would lose its new jobs at the gateway.
     if (await coordinator.steps.hasEnded(clears)) await turns.run(clears, () => clearFleet(job, gateway, clears));
     return {};
   }
@@ -150,8 +150,8 @@ function onlyPrintsInformation(argv: readonly string[]): boolean {
 }
 
 /**
- * Returns the argv with the redirected file in place of standard input where ffmpeg could seek in it. After `< in.mp4`
- * it can seek in /dev/stdin, and from release 6 on also in `-`.
+ * If standard input is redirected from a file (`< in.mp4`), names that file in the argv wherever a bare ffmpeg could
+ * seek in it. That is so for /dev/stdin, and from ffmpeg 6 on also for `-`.
  */
 function withStdinFile({ order: { argv, pipes }, services }: LocalJob): string[] {
   const [major = 6] = releaseOf(services.programs.version) ?? [];
@@ -169,7 +169,7 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
   const local = found === undefined && preset === undefined ? 'typed' : 'found';
   const verdict = await judgeArgv({ tool: 'ffmpeg', argv, session: names, version, local }, context.signal);
   if (verdict.verdict === 'deny') throw refusal(verdict, renamed);
-  // Add the disks of all outputs, because no argument names some outputs, such as the log of a first pass.
+  // Wait for the disks of all outputs from here on, including outputs that no argument names, such as a two-pass log.
   disks.include(verdict.outputs.map((name) => realPath(names, name)));
   refuseReplacedInputs(guardedOutputs(verdict.model, names), verdict, names);
   const isDry = preset?.dryRun === true;
@@ -185,11 +185,12 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
   const folder = join(beside ?? order.cwd, workFolderName(context.jobId));
   const forget = await turns.run('sweep', async () => noteWorkFolder(stateDir, context.jobId, folder));
   try {
-    // An interrupted run of this job may have left the folder, and the note by which a sweep finds it may be gone.
+    // Remove any work folder that an interrupted run of this job has left. The general cleanup misses such a folder if
+    // the record of its path is gone.
     await removeTree(folder).catch(() => undefined);
     const shown = prepareFolder(folder, verdict, names, stateDir);
     const links = await placeInputs({ folder, verdict, names, shown }, services.sandbox, scratch);
-    // Strip the folder of the links from the log, so that it names the inputs as the user did.
+    // Strip the path of the folder of input links from the log, so that the log names the inputs as the user did.
     if (links !== undefined) renamed.typed.set(`${links}/`, '');
     checkInput();
     const command = { verdict, renamed, shown, links, run: runIn(folder, coordinator, links, shown) };
@@ -269,7 +270,7 @@ function runIn(
     timeLimitMs: Number.POSITIVE_INFINITY,
     progress: context.progress,
     waitForDisks: () => disks.wait(),
-    // On a disk other than the host's, check only the number of files, which is the only limit there, and do so in a
+    // If the work folder is not on the state directory's disk, only its number of files is limited. Count them in a
     // child process, because that disk may hang at any moment.
     mayExceedBounds: async () => isSameDisk || (await disks.hasMoreEntries(folder, services.sessionMaxFiles)),
     services: own,

@@ -27,7 +27,7 @@ export type Report = { stage: string; percent?: number; detail?: string };
 /** The services of one executor, without a broker. */
 export interface MediaKit {
   folder: string;
-  /** The marker prefix of all children. */
+  /** The prefix of the marker by which the kit's child processes are recognised. */
   owner: string;
   services: MediaServices;
   /** Programs that vanished, as reported by ops. */

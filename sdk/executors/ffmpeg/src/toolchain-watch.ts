@@ -24,7 +24,10 @@ import {
   type ToolchainRequest,
 } from './toolchain.js';
 
-/** The first check comes soon, because the executor's start may have relied on a cached self-test. */
+/**
+ * The delay before the first check of the toolchain. It is short, because the executor's start may have relied on a
+ * cached self-test.
+ */
 const FIRST_CHECK_MS = 30_000;
 /** The interval between checks of a working toolchain, so that an idle host notices a fault too. */
 const CHECK_MS = 15 * 60_000;
@@ -110,7 +113,7 @@ export class ToolchainWatch {
     const timer = setTimeout(async () => {
       const isSkipped = (await this.listener.isHostTaken()) || this.#isClosed;
       const fault = isSkipped ? this.#fault : await this.check();
-      // A new fault has set a timer of its own.
+      // Schedule the next check, unless a new fault has already set another timer.
       if (this.#timer === timer) this.#checkIn(fault === undefined ? CHECK_MS : Math.min(MAX_RETRY_MS, delayMs * 2));
     }, delayMs);
     this.#timer = timer;
@@ -157,7 +160,7 @@ export class ToolchainWatch {
   #accepts(found: Toolchain): boolean {
     const needed = Math.max(this.minStrength, sandboxStrength(this.toolchain.sandbox));
     if (sandboxStrength(found.sandbox) >= needed) return true;
-    // Do not advise a restart, which would forget the earlier sandbox. This executor retries by itself.
+    // Do not advise a restart, after which the executor would accept the weaker sandbox. It retries by itself.
     const fix = hasSelfTestTimedOut(found) ? 'wait until the host is less busy' : undefined;
     this.report(sandboxFault(sandboxReasons(found).join('; '), fix));
     return false;

@@ -23,7 +23,10 @@ export interface Toolchain {
   readonly home: string;
   /** The mechanisms that were preferred to `sandbox`, and why each failed. */
   readonly unusableSandboxes: readonly { mechanism: string; reason: string }[];
-  /** The blocker, as a sentence, if a wrapper script or a shim cannot start in the sandbox. */
+  /**
+   * A sentence that says why a wrapper script or a shim cannot start in the sandbox. Undefined if there is no such
+   * problem.
+   */
   readonly wrapperObstacle?: string | undefined;
   readonly unusableEncoders: readonly { encoder: string; reason: string }[];
 }
@@ -67,7 +70,8 @@ export async function openToolchain(request: ToolchainRequest): Promise<Toolchai
 export function sandboxReasons({ programs, unusableSandboxes, wrapperObstacle }: Toolchain): string[] {
   const reasons = unusableSandboxes.map(({ mechanism, reason }) => `${mechanism}: ${reason}`);
   if (wrapperObstacle === undefined) return reasons;
-  // If a sandbox got as far as starting the script, it works, and its "No such file" refers to the script's shell.
+  // Report only the wrapper if a sandbox got as far as starting the wrapper script. That sandbox works, and its error
+  // "No such file" refers to the script's shell.
   const isOnlyCause = reasons.some((reason) => reason.includes(programs.ffmpeg));
   return isOnlyCause ? [wrapperObstacle] : [wrapperObstacle, ...reasons];
 }

@@ -54,8 +54,8 @@ export type Pair = { key: string | undefined; value: string; unterminated: boole
 const KEY_CHARACTER = /[A-Za-z0-9\-_/.]/;
 
 /**
- * av_opt_get_key_value: splits `text` at `separator` into pairs; a piece that does not begin with `key=` is a value
- * alone.
+ * Splits `text` at `separator` into pairs, as ffmpeg's av_opt_get_key_value does. A piece that does not begin with
+ * `key=` is a value without a key.
  */
 export function readPairs(text: string, separator: string, equals = '='): Pair[] {
   const cursor: Cursor = { text, at: 0 };

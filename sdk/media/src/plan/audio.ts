@@ -10,18 +10,21 @@ import { type Container, converted, copied, type Track } from './step.js';
 /** Fills holes in the timestamps with silence. Without it everything after a hole plays early. */
 const FILL_GAPS = 'aresample=async=1';
 /**
- * A mix of several channels can exceed full scale by 8 dB. Normalising it would make all dialogue that much quieter, so
- * only its peaks are limited. They stay 6 dB below full scale, because ffmpeg's AAC overshoots by up to 5.6 dB on a dense
- * mix and in the centre of 5.1. The attack is short because it delays the audio.
+ * The filter that limits the peaks of a downmix, which can exceed full scale by 8 dB. Normalising the mix instead would
+ * make all dialogue that much quieter. The limit is 6 dB below full scale, because ffmpeg's AAC encoder overshoots by
+ * up to 5.6 dB on a dense mix and in the centre channel of 5.1. A longer attack time would delay the audio more.
  */
 const LIMIT_PEAKS = 'alimiter=limit=0.5:attack=1:release=200:level=0';
 /**
- * Normalises a downmix instead of limiting it. This covers extra channels that appear only midway, as in a broadcast,
- * and builds without the limiter. Stereo is not mixed, so it is unaffected.
+ * The resampler option that normalises a downmix where its peaks cannot be limited: if extra channels appear only
+ * midway, as in a broadcast, or if ffmpeg lacks `alimiter`. Stereo is not mixed, so it is unaffected.
  */
 const NORMALISE_MIX = 'rematrix_maxval=0.8';
 const MAX_AAC_HZ = 48_000;
-/** Up to this much hidden audio is the encoder's priming, which the decoder needs. */
+/**
+ * If an edit list hides at most this much audio at the start, that audio counts as the encoder's priming samples, which
+ * the decoder needs, and not as a trimmed start.
+ */
 const MAX_PRIMING_SEC = 0.15;
 const RATE_CHANGED: Notice = {
   code: 'sample_rate_changed',
@@ -68,10 +71,11 @@ export function planAudio(
   }
 }
 
-/** Why a copy would play wrongly although the container can hold its codec. */
+/** Returns why a copy of an audio track would play wrongly although the container can hold its codec, or undefined. */
 function copyProblem({ changesUpTo, hiddenSec = 0 }: Stream, container: Container): string | undefined {
   if (changesUpTo !== undefined) return 'its channels or sample rate change midway';
-  // Only MP4 has edit lists. Dropping the hidden packets is no fix: ffmpeg 9 still tells players to skip as much.
+  // Only MP4 has the edit lists that hide a trimmed start. Dropping the hidden packets would not help, because ffmpeg 9
+  // would still tell players to skip that much audio.
   return container !== 'mp4' && hiddenSec > MAX_PRIMING_SEC ? 'a copy would bring back its trimmed start' : undefined;
 }
 
@@ -92,7 +96,7 @@ function aac(source: Stream, kbps: number, surround: boolean, capabilities: Capa
   const changes: string[] = [];
   if (isAmbisonic) filters.unshift('pan=stereo|c0=c0|c1=c0');
   else if (isUnknown && channels > 2 && !hasSurround) filters.unshift(mixOfPairs(channels));
-  // A lone channel may be labelled "left", and would then play on one side only.
+  // Relabel a single channel as mono, because one that is labelled "left" would play on one side only.
   else if (channels === 1 && !isUnknown && from !== 'mono') filters.unshift('pan=mono|c0=c0');
   if (channels > 2 && from !== layout)
     changes.push(`converted from ${isUnknown ? `${channels} channels` : from} to ${layout}`);
@@ -122,7 +126,7 @@ function mixOfPairs(channels: number): string {
 
 function lossless(source: Stream, container: Container, { encoders }: Capabilities): Track {
   const { changesUpTo: largest } = source;
-  // FLAC holds 8 channels of 24 bits.
+  // FLAC holds at most 8 channels, with samples of at most 24 bits.
   const fitsFlac =
     ((largest ?? source).channels ?? 0) <= 8 &&
     !/^pcm_.(?:32|64)/.test(source.codec_name ?? '') &&

@@ -6,7 +6,8 @@ import { DELETE_SIDE_DATA } from './hdr-metadata.js';
 import type { Step } from './step.js';
 
 /**
- * The first release used for H.265 captions. 6.0 accepts them, but only 6.1 stops a deinterlacer from doubling them.
+ * The first ffmpeg release (6.1) with which H.265 output keeps captions. 6.0 accepts them too, but its deinterlacers
+ * double them.
  */
 const HEVC_CAPTIONS_FROM = 601;
 

@@ -31,8 +31,8 @@ const MATRICES: ReadonlyMap<string | undefined, string> = new Map([
 ]);
 const PRIMARIES = /^(?:bt709|bt470m|bt470bg|smpte170m|smpte240m|film|bt2020|smpte43[12])$/;
 /**
- * The transfer characteristics with the same name in ffprobe, `setparams` and `-color_trc`. ffmpeg passes on the
- * others.
+ * Matches the transfer characteristics that have the same name in ffprobe, `setparams` and `-color_trc`. Plans do not
+ * set any other, which ffmpeg copies from the input.
  */
 const TRANSFERS = /^(?:bt709|smpte170m|smpte240m|linear|iec61966-2-[14]|bt2020-1[02]|smpte2084|arib-std-b67)$/;
 const RGB = /rgb|bgr|gbr|pal8|bayer|xyz/;
@@ -53,7 +53,7 @@ export function planColour(
   const matrix = source.colorspace ?? usualMatrix(stream);
   const isWide = isHdr(source.color_trc) || isWideGamut(source.color_primaries);
   const converts = isWide && target.toSdr && offers(known, ...TONE_MAP_FILTERS);
-  // Dropping alpha alone would uncover whatever colour the transparent pixels have.
+  // Darken transparent pixels with `premultiply`, because just dropping alpha would show whatever colour they have.
   const flattens = ALPHA.test(pixels) && offers(known, 'premultiply');
   const isRgb = RGB.test(pixels);
   const fields = target.keepsFields ? ['interl=1'] : [];
@@ -69,7 +69,8 @@ export function planColour(
 
   const inRgb = [
     ...(flattens ? ['format=gbrap16le', 'premultiply=inplace=1'] : []),
-    // Drop the alpha channel here, or newer releases would undo this `premultiply` before the tone mapping's.
+    // Drop the alpha channel here. Newer ffmpeg releases would otherwise undo this `premultiply` before they run the
+    // `premultiply` of the tone mapping.
     ...(flattens && converts ? ['format=gbrp16le'] : []),
     ...(converts ? toBt709(source.color_trc, source.color_primaries, target.peakNits) : []),
   ];
@@ -81,7 +82,7 @@ export function planColour(
   else filters.push(scale(...reading, ...writing));
   filters.push(`format=${target.pixelFormat}`);
   const params = Object.entries({ ...invalidTags(stream, isRgb), ...Object.fromEntries(tags) });
-  // Newer releases take the tags from the frames, older ones from the options.
+  // Set the colour tags on the frames too. Newer ffmpeg releases read them there, and older ones from the options.
   if (params.length > 0 && offers(known, 'setparams'))
     filters.push(`setparams=${params.map((tag) => tag.join('=')).join(':')}`);
 
@@ -99,7 +100,10 @@ function coloursOf({ color_space, color_primaries = '', color_transfer = '' }: S
   };
 }
 
-/** Clears tags that ffmpeg would pass on: reserved values, which libx265 refuses, and the matrix of RGB on YUV pixels. */
+/**
+ * Returns replacements for invalid colour tags that ffmpeg would copy from the input: reserved values, which libx265
+ * refuses, and an RGB matrix on YUV pixels.
+ */
 function invalidTags({ color_space, color_primaries, color_transfer }: Stream, isRgb: boolean): Record<string, string> {
   const tags = Object.entries({ colorspace: color_space, color_primaries, color_trc: color_transfer });
   const invalid = tags.filter(([, value]) => value === 'reserved' || (value === 'gbr' && !isRgb));

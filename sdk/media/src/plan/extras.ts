@@ -30,7 +30,10 @@ export function coversOf(streams: readonly Stream[]): Stream[] {
   return streams.filter((stream) => isCover(stream) && IMAGES.has(stream.codec_name) && isDecodable(stream));
 }
 
-/** Output options that attach an extracted cover as stream `at`. Mapping it would make a second video track. */
+/**
+ * Returns the output options that attach extracted cover art as the stream with the index `at`. With `-map`, the cover
+ * would become a second video track.
+ */
 export function attachCover(cover: Stream, file: string, at: number): string[] {
   const image = IMAGES.get(cover.codec_name);
   const name = printable(tagOf(cover.tags, 'filename') ?? `cover.${image?.extension}`);
@@ -76,7 +79,7 @@ function whyDropped(stream: Stream, { name, keeps }: Preset, capabilities: Capab
   if (isCover(stream)) return keeps.includes('cover') ? 'this job cannot attach it' : `${name} keeps no cover art`;
   if (type === 'audio' || type === 'video') {
     if (isDecodable(stream, capabilities)) return `${name} keeps one ${type} track`;
-    // A broadcast announces tracks that it does not send. Only their packets would describe them.
+    // Detect a track that a broadcast announces but does not send. Without packets, it has no width or channel count.
     const isSilent =
       codec !== undefined && offers(capabilities.decoders, codec) && (stream.width ?? stream.channels) === 0;
     return isSilent ? 'it has no data at the start of the file' : 'this ffmpeg cannot decode it';

@@ -13,28 +13,31 @@ export type Timing = 'exact' | 'constant' | 'playable';
 
 /** The frame rate of a stream. */
 export interface FrameRate {
-  /** A fraction: the nominal rate, or a usual one if that is not credible. */
+  /**
+   * The frame rate as a fraction, such as `30000/1001`. It is the rate that the file states or, if that is not
+   * credible, one of 24, 25, 30, 50 and 60, chosen by the measured rate.
+   */
   readonly rate: string;
   readonly isCredible: boolean;
   readonly isVariable: boolean;
 }
 
 const USUAL_RATES: readonly number[] = [24, 25, 30, 50, 60];
-/** A nominal rate above this is believed only if the sampled frames confirm it. */
+/** A stated frame rate above this value is believed only if the sampled frames confirm it. */
 const MAX_UNPROVEN_FPS = 61;
 /** The tolerated variation between frame gaps. Matroska and FLV round timestamps to milliseconds. */
 export const JITTER_SEC = 0.0021;
-/** How many frames B-frames can reorder. The end of a sample of packets may therefore have holes. */
+/** The maximum number of frames that B-frames can reorder. Frames may be missing this close to the end of a sample. */
 export const MAX_REORDERED = 16;
 
-/** Compares what the container says with the sampled timestamps. */
+/** Returns a stream's frame rate, after comparing the rate that the container states with the sampled timestamps. */
 export function frameRateOf(probe: Probe, stream: Stream): FrameRate {
   const gaps = sampledGaps(probe);
   const average = numberOf(stream.avg_frame_rate);
   const spanSec = gaps.reduce((sum, gap) => sum + gap, 0);
   const measured = spanSec > 0 ? gaps.length / spanSec : average;
   const isUneven = Math.max(...gaps) - Math.min(...gaps) > JITTER_SEC;
-  // H.264 and MPEG-2 may state their field rate.
+  // Use the average rate if the stated rate is twice as high, because H.264 and MPEG-2 may state fields per second.
   const countsFields = Math.abs(numberOf(stream.r_frame_rate) - 2 * average) < 0.01;
   const stated = (countsFields ? stream.avg_frame_rate : stream.r_frame_rate) ?? '';
   const nominal = numberOf(stated);
@@ -65,19 +68,20 @@ export function planTiming(
 ): Step {
   const sync = frameSyncOption(capabilities);
   if (timing === 'constant' && !isVariable) {
-    // `cfr` would fill the time before a late video with copies of its first frame.
+    // Avoid the mode `cfr`, which would fill the time before a late-starting video with copies of its first frame.
     return { filters: [`fps=${rate}${roundingFor(lateSec * numberOf(rate))}`], options: [sync, 'passthrough'] };
   }
   if (timing === 'constant' || (timing === 'playable' && !isCredible)) {
     const message = `the variable frame rate is converted to a constant ${Number(numberOf(rate).toFixed(3))} fps`;
-    // Before ffmpeg 7, `cfr` alone shows the frame after a pause too early and repeats the last one.
+    // Add the `fps` filter, because before ffmpeg 7 `cfr` alone shows the frame after a pause too early, and repeats
+    // the last frame.
     return {
       filters: [`fps=${rate}:eof_action=pass`],
       options: [sync, 'cfr', '-r', rate],
       notices: [{ code: 'frame_rate', message }],
     };
   }
-  // The default time base is one frame, which drops frames that come closer together.
+  // Set a fine time base where needed, because the default of one frame drops frames that come closer together.
   return { options: [sync, 'vfr', ...(isVariable || timing === 'exact' ? ['-enc_time_base:v', '1/90000'] : [])] };
 }
 

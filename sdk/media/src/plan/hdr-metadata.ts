@@ -6,7 +6,10 @@ import { numberOf, type Stream } from '../probe/streams.js';
 import type { Step } from './step.js';
 import { isHdr } from './tone-map.js';
 
-/** Removes all side data, captions included. Releases differ in their names for the dynamic kinds. */
+/**
+ * The filter that removes all side data from frames, captions included. Dynamic HDR metadata cannot be removed alone,
+ * because ffmpeg releases differ in their names for its types.
+ */
 export const DELETE_SIDE_DATA = 'sidedata=mode=delete';
 const LIGHT_LEVELS: readonly string[] = ['MASTERING_DISPLAY_METADATA', 'CONTENT_LIGHT_LEVEL'];
 
@@ -49,7 +52,9 @@ export function peakNitsOf(probe: Probe, stream: Stream): number {
   );
 }
 
-/** The light levels of HDR10 as options of libx265. Before ffmpeg 7 nothing passes them on. */
+/**
+ * Returns the light levels of HDR10 as parameters of libx265, because before release 7 ffmpeg does not pass them on.
+ */
 export function x265LightLevels(probe: Probe, stream: Stream): string[] {
   const display = sideDataOf(probe, stream, 'Mastering display');
   const light = sideDataOf(probe, stream, 'Content light level');

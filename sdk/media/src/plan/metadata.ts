@@ -17,7 +17,7 @@ export function planMetadata({ format, streams }: Probe, tracks: readonly Track[
       .find((value) => pattern.test(value));
   const set = (key: string, value: string | undefined): string[] =>
     value === undefined ? [] : ['-metadata', `${key}=${value}`];
-  // Ogg keeps title and artist on the stream, where MP4 has no place for them.
+  // Copy an Ogg stream's tags, such as title and artist, to the file, because MP4 cannot store them on a stream.
   const song = format.format_name === 'ogg' && tracks[0]?.source.codec_type === 'audio' ? tracks[0].source : undefined;
   const options = [
     ...(song ? ['-map_metadata:g', `0:s:${song.index}`] : []),
@@ -27,7 +27,7 @@ export function planMetadata({ format, streams }: Probe, tracks: readonly Track[
     ),
   ];
   if (keepsLocation) {
-    // The MOV muxer does not write Apple's key.
+    // Copy Apple's location tag to `location`, because the MOV muxer does not write Apple's key.
     const apple = tagOf(format.tags, 'location') ? undefined : first(ISO_6709, 'com.apple.quicktime.location.iso6709');
     return { options: [...options, ...set('location', apple)] };
   }

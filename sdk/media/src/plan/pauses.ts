@@ -1,4 +1,6 @@
-/** Plans for frames that stay for long, as in screen recordings, slide shows and animations. */
+/**
+ * Plans the encoding of pauses: frames that are shown for long, as in screen recordings, slide shows and animations.
+ */
 import { type Capabilities, frameSyncOption, offers } from '../capabilities.js';
 import { demuxerOf, type Probe } from '../probe/result.js';
 import { numberOf, type Stream } from '../probe/streams.js';
@@ -12,27 +14,32 @@ const MIN_PAUSE_SEC = 0.15;
 const MAX_HOLD_SEC = 6 * 3600;
 const STORES_DURATIONS = /^(?:mov|matroska|gif|apng)$/;
 
-/** Filters around those of the video plan, and output options. They apply to the whole video only. */
+/**
+ * The filters to put before and after those of the video plan, and output options. They are right only for the whole
+ * video, not for a section of it.
+ */
 export interface PausePlan {
   readonly before: string[];
   readonly after: string[];
   readonly options: string[];
 }
 
-/** Makes the output end when the input does. */
+/** Plans the filters and options that make the output end when the input does, even if frames are shown for long. */
 export function planPauses(probe: Probe, stream: Stream, container: Container, capabilities: Capabilities): PausePlan {
   const frameSec = 1 / numberOf(frameRateOf(probe, stream).rate);
   const isPause = (seconds: number): boolean => seconds > frameSec + MIN_PAUSE_SEC;
   const [first, last] = [shown(probe.packets), shown(probe.lastPackets ?? [])];
   const { atSec = 0, forSec = 0 } = last.at(-1) ?? {};
-  // With B-frames, an MP4's packet durations are in decoding order. A fragmented one may announce more than it has.
+  // In an MP4, take the last frame's duration from the track's end, because with B-frames the packet durations are in
+  // decoding order. A fragmented MP4 is excluded, because it may announce a longer track than it has.
   const isIndexed = last.length > 0 && demuxerOf(probe) === 'mov' && stream.nb_frames !== undefined;
   const heldSec = isIndexed ? Math.max(frameSec, endOf(probe, stream) - atSec) : forSec;
   const endSec = atSec + heldSec - numberOf(probe.format.start_time);
   const holds = STORES_DURATIONS.test(demuxerOf(probe)) && isPause(heldSec) && heldSec <= MAX_HOLD_SEC;
   const plan: PausePlan = { before: [], after: [], options: [] };
   if (holds && offers(capabilities.filters, 'tpad')) {
-    // Encoders forget the last frame's duration, so it is repeated. The repeats may start only at its end.
+    // Repeat the last frame, because encoders lose its duration. The repeats may start only where that frame ends, so
+    // add more than enough and trim the excess.
     plan.before.push(
       `tpad=stop_mode=clone:stop_duration=${endSec.toFixed(3)}`,
       `trim=end=${(endSec + frameSec / 2).toFixed(3)}`,
@@ -47,8 +54,8 @@ export function planPauses(probe: Probe, stream: Stream, container: Container, c
   const hasGaps = [first.slice(0, MAX_REORDERED), last.slice(-MAX_REORDERED)].some((frames) =>
     frames.some((frame, at) => isPause(frame.atSec - (frames[at - 1] ?? frame).atSec)),
   );
-  // Disable B-frames. The MP4 muxer takes the duration from decoding times, which B-frames delay by a pause near either
-  // end.
+  // Disable B-frames, because with a pause near the start or end they shift the decoding times by the pause's length,
+  // and the MP4 muxer computes the video's duration from those times.
   if (container === 'mp4' && (holds || hasGaps)) plan.options.push('-bf:v', '0');
   return plan;
 }

@@ -151,7 +151,7 @@ function videoTrack(
 
 function trackOptions({ source, options }: Track, at: number, { audio }: Preset): string[] {
   const flags = DISPOSITIONS.filter((flag) => source.disposition?.[flag] === 1).join('+') || '0';
-  // Unless told, ffmpeg marks the first of several subtitles as default, and players then show it.
+  // Set a subtitle's flags explicitly. ffmpeg otherwise marks the first of several as default, and players show it.
   const setsFlags = source.codec_type === 'subtitle' || flags.includes('attached_pic');
   const isOnlyAudio = source.codec_type === 'audio' && audio.mode === 'aac';
   const all = { ...options, ...(setsFlags && { disposition: flags }), ...(isOnlyAudio && { disposition: 'default' }) };

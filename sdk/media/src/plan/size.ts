@@ -18,7 +18,8 @@ export interface Size extends Step {
 /** A change of aspect ratio below this factor counts as rounding, as from 1080 to 1088 lines. */
 const SAME_SHAPE = 1.02;
 /**
- * The number that our filter prints at level `info` when the frame size changes. Not every release logs that itself.
+ * The number that the filter from `keepShape` logs at level `info` when the frame size changes, because not every
+ * ffmpeg release logs such a change itself.
  */
 const SIZE_CHANGED = 20_001;
 
@@ -40,7 +41,7 @@ export function planSize(probe: Probe, stream: Stream, fit: readonly [number, nu
   }
   const size = { width: w - (w % 2), height: h - (h % 2), scale: ['w=2*trunc(iw/2)', 'h=2*trunc(ih/2)'] };
   if (size.width === w && size.height === h) return size;
-  // Scaling by one pixel would blur the whole frame.
+  // Crop an odd side, because scaling by one pixel would blur the whole frame.
   const message = `${w}x${h} is cropped to the even size ${size.width}x${size.height}`;
   return { ...size, filters: [`crop=${size.scale.join(':')}:x=0:y=0`], notices: [{ code: 'cropped', message }] };
 }
@@ -49,8 +50,8 @@ export function planSize(probe: Probe, stream: Stream, fit: readonly [number, nu
 export function keepShape(probe: Probe, stream: Stream, fit: readonly [number, number] | undefined): Step {
   const has = (type: string): boolean => sideDataOf(probe, stream, type) !== undefined;
   const isRotated = has('Display Matrix');
-  // Releases differ in whether they apply this cropping or rotation, so the first frame's shape is not known.
-  // Later frames of another shape are then stretched, without a notice.
+  // Add no padding if the file asks for a cropping or rotation that only some ffmpeg releases apply, because the first
+  // frame's shape is then unknown. Later frames of another shape are stretched, without a notice.
   if (has('Cropping') || (isRotated ? demuxerOf(probe) !== 'mov' : has('displaymatrix'))) return {};
   const first = { ...stream, ...probe.frames[0], side_data_list: stream.side_data_list ?? [] };
   const { width, height } = planSize(probe, first, fit);
@@ -62,7 +63,7 @@ export function keepShape(probe: Probe, stream: Stream, fit: readonly [number, n
   return { filters: [`pad=w='${w}':h='${h}':x=(ow-iw)/2:y='(oh-ih)/2+${report}'`] };
 }
 
-/** What {@link keepShape} reported in ffmpeg's log. */
+/** Returns a notice if the filter from {@link keepShape} has logged a change of the frame size. */
 export function sizeNotices(log: string): Notice[] {
   const message = 'the frame size or shape changes midway; later frames are fitted into the first size';
   return log.includes(`[info] ${SIZE_CHANGED}.000000`) ? [{ code: 'size_changed', message }] : [];

@@ -1,4 +1,7 @@
-/** Chooses the constant rate of a proxy. ffprobe only guesses a rate, and editors match a proxy to its source by it. */
+/**
+ * Chooses the constant frame rate of an editing proxy. Video editors match a proxy to its source by the frame rate, and
+ * the rate that ffprobe reports is only a guess.
+ */
 import type { Probe } from '../probe/result.js';
 import { numberOf, type Stream } from '../probe/streams.js';
 import { type FrameRate, frameRateOf, JITTER_SEC, sampledGaps } from './frame-rate.js';
@@ -8,25 +11,34 @@ const STANDARD_RATES: readonly string[] = [
   ...[12, 15, 24, 25, 30, 48, 50, 60, 72, 90, 96, 100, 120, 144, 200, 240].map((rate) => `${rate}/1`),
   ...[12, 15, 24, 30, 48, 60, 72, 96, 120, 240].map((rate) => `${rate}000/1001`),
 ];
-/** ffprobe guesses in steps of 1/12 fps, which is 0.35 % of 24. */
+/**
+ * The relative distance within which a variable frame rate is rounded to a standard rate. ffprobe guesses such a rate
+ * in steps of 1/12 fps, which is 0.35 % of 24.
+ */
 const MAX_DEVIATION = 0.005;
-/** The tolerance for a constant rate, which ffprobe does not guess but which may be rounded, as 23.98 is. */
+/**
+ * The relative distance within which a constant frame rate is rounded to a standard rate. It is small, because ffprobe
+ * does not guess such a rate, although the file may state it rounded, as 23.98.
+ */
 const MAX_ROUNDING = 0.0005;
-/** A smaller deviation is a rounded fraction, such as Matroska's 19001/317 for 60000/1001. */
+/** Two rates count as equal up to this relative difference, as Matroska's rounded 19001/317 and 60000/1001 do. */
 const SAME_RATE = 1e-5;
 /** This share of the sampled frames must follow each other evenly to prove a rate. */
 const MIN_EVEN_SHARE = 0.8;
-/** ffprobe prints times in microseconds. */
+/** The precision of the times that ffprobe prints, which it rounds to microseconds. */
 const PRINTED_SEC = 2e-6;
 
-/** The stream's rate, or the standard one that its timestamps prove or that lies very near. */
+/**
+ * Returns the standard frame rate that the stream's timestamps prove or that is very near its own rate. If there is
+ * none, it returns the stream's own rate.
+ */
 export function standardRateOf(probe: Probe, stream: Stream, isInterlaced: boolean): FrameRate {
   const found = frameRateOf(probe, stream);
   const nominal = numberOf(found.rate);
   const near = nearest(STANDARD_RATES, nominal);
   const guess = deviation(near, nominal) <= (found.isVariable ? MAX_DEVIATION : MAX_ROUNDING) ? near : found.rate;
   const fitting = provenRates(sampledGaps(probe), numberOf(stream.avg_frame_rate));
-  // Field-coded H.264 has two packets for each frame.
+  // Ignore twice the stated rate for interlaced video, because field-coded H.264 has two packets for each frame.
   const proven = fitting.filter((rate) => !isInterlaced || deviation(rate, 2 * nominal) > MAX_DEVIATION);
   const rate = proven.length === 0 ? guess : nearest(proven, nominal);
   return { ...found, rate, isVariable: found.isVariable || deviation(rate, nominal) > SAME_RATE };
@@ -42,9 +54,9 @@ function provenRates(gaps: readonly number[], averageFps: number): string[] {
   if (median <= 0 || even.length < MIN_EVEN_SHARE * gaps.length) return [];
   const totalSec = even.reduce((sum, gap) => sum + gap, 0);
   const measured = even.length / totalSec;
-  // The sample covers only the start, and later frames may come faster.
+  // Trust no sampled rate below the file's average. The sample covers only the start, and later frames may come faster.
   if (averageFps > measured * (1 + 2 * MAX_DEVIATION)) return [];
-  // Rounding errors cancel out within each run of even gaps.
+  // Allow one rounding error for each run of evenly spaced frames, because the errors within a run cancel out.
   const runs = gaps.length - even.length + 1;
   const errorSec = runs * (Math.max(...even) - Math.min(...even) + PRINTED_SEC);
   return STANDARD_RATES.filter((rate) => deviation(rate, measured) <= Math.min(MAX_DEVIATION, errorSec / totalSec));

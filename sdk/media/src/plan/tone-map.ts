@@ -15,9 +15,9 @@ const USUAL_PEAK_NITS = 1000;
 const MAX_NITS = 10_000;
 /** HDR reference white, ITU-R BT.2408. */
 const WHITE_NITS = 203;
-/** ITU-R BT.1886. */
+/** The gamma of an SDR display (ITU-R BT.1886). */
 const GAMMA = 2.4;
-/** SDR levels up to this one (60 cd/m²) are unchanged. */
+/** The brightness level (60 cd/m²) up to which tone mapping changes nothing. Brighter levels are compressed. */
 const KNEE = 0.6;
 /**
  * Converts light to a level, which is light to the power of 1/GAMMA with reference white at 1. The filters work on
@@ -102,8 +102,9 @@ export function toBt709(transfer: string | undefined, primaries: string | undefi
 }
 
 /**
- * Sets alpha to half of the largest channel that the pixel will have in BT.709, where it can exceed the range.
- * The mixer clips at zero, and max(r, g, b) = clip(clip(r - g) + g - b) + b.
+ * Returns filters that set alpha to half of the pixel's largest channel in BT.709. It is halved because that channel
+ * can exceed the valid range. `colorchannelmixer` clips at zero, so it can compute max(r, g, b) as clip(clip(r - g) + g
+ * - b) + b.
  */
 function largestChannel(gamut: Matrix): string[] {
   const [r = [], g = [], b = []] = gamut.map((row, at) =>
@@ -118,12 +119,12 @@ function largestChannel(gamut: Matrix): string[] {
 }
 
 /**
- * Returns the expression that maps {@link largestChannel} to the gain. Its logarithmic curve leaves the knee with slope
- * 1, and reaches white at the peak.
+ * Returns the expression that maps {@link largestChannel} to a pixel's gain. Levels above `KNEE` follow a logarithmic
+ * curve, which starts with slope 1 and reaches white at `peakLevel`.
  */
 function gain(peakLevel: number): string {
   let width = 1;
-  // This converges on the width at which the curve meets the peak.
+  // Iterate to find the `width` with which the curve reaches white at `peakLevel`.
   for (let round = 0; round < 20; round += 1) width = (1 - KNEE) / Math.log1p((peakLevel - KNEE) / width);
   const curve = `${KNEE}+${width.toFixed(4)}*log(1+(ld(1)-${KNEE})/${width.toFixed(4)})`;
   return `if(gt(st(1,2*${MAX_LEVEL}*ld(0)),${KNEE}),min(1,${curve})/ld(1),1)`;

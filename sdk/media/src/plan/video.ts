@@ -71,8 +71,8 @@ export function planVideo(probe: Probe, capabilities: Capabilities, target: Vide
     planSideData(probe, stream, target.toSdr, capabilities),
     { notices: [...stereoNotices(probe, stream), ...leadInNotices(probe)] },
   );
-  // Reset square pixels. `scale` adjusts the pixel aspect to make up for rounded sides, which suits only anamorphic
-  // video.
+  // Keep square pixels square. `scale` changes the pixel aspect ratio to make up for a rounded width or height, which
+  // suits only anamorphic video.
   if (Math.abs((numberOf(stream.sample_aspect_ratio) || 1) - 1) < 0.005) steps.push({ filters: ['setsar=1'] });
   return {
     index: stream.index,

@@ -15,7 +15,7 @@ interface Programs {
 const SHOW_FORMATS = "aselect='eq(n,0)',ashowinfo";
 const FORMAT = /\bfmt:\w{1,8} channels:(\d{1,2}) chlayout:.{1,200}? rate:(\d{1,6}) /g;
 
-/** Completes the result of `probeMedia` for this preset. */
+/** Adds to the result of `probeMedia` what this preset must know to decide whether it can copy each audio track. */
 export async function probeCopiedAudio(file: string, probe: Probe, preset: string, programs: Programs): Promise<Probe> {
   if (PRESETS.find(({ name }) => name === preset)?.audio.mode !== 'lossless') return probe;
   const streams: Stream[] = [];
@@ -31,7 +31,8 @@ async function examine(file: string, demuxer: string, stream: Stream, programs: 
     const { packets } = await packetsOf(file, programs.ffprobe, stream, '%+#1');
     return { ...stream, hiddenSec: Math.max(0, -numberOf(packets?.[0]?.pts_time)) };
   }
-  // Scan only AAC outside Matroska and MP4, which state its format once per track. A broadcast does in every frame.
+  // Scan only AAC outside Matroska and MP4. Those containers state the audio format once per track, whereas a broadcast
+  // states it in every frame, so it can change.
   if (demuxer === 'matroska' || !stream.codec_name?.startsWith('aac') || !isDecodable(stream)) return stream;
   const scan = `-map 0:${stream.index} -af ${SHOW_FORMATS} -f null -`.split(' ');
   const log = await programs.ffmpeg(['-nostats', '-i', fileArgument(file), ...scan]);

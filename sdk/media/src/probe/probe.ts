@@ -17,9 +17,11 @@ const PACKETS: readonly string[] = [
   '-show_entries',
   'packet=pts_time,duration_time,flags,pos:packet_side_data=side_data_type',
 ];
-/** In MP4, a duration of all ones means unknown. Older releases of ffprobe report it as a length. */
+/**
+ * The value by which an MP4 says that its duration is unknown. Older releases of ffprobe report it as a real length.
+ */
 const UNKNOWN_TICKS = 0xffff_ffff;
-/** The start of an H.265 video parameter set whose `vps_max_layers_minus1` is not zero. */
+/** Matches H.265 with several layers: the hex start of a parameter set whose `vps_max_layers_minus1` is not zero. */
 const LAYERED_VPS = /40010c[1-9a-f].ffff/;
 /** The formats of recordings and animations in which a frame can stay for long. */
 const HAS_PAUSES = /^(?:mov|matroska|flv|mpegts|gif|apng)$/;
@@ -33,7 +35,7 @@ export async function probeMedia(file: string, ffprobe: Ffprobe, label: string =
   const header = withoutUnknownDurations({ label, format, streams, packets: [], frames: [], log });
   for (const stream of header.streams) {
     const packets = mayBeEmpty(header, stream) ? (await packetsOf(file, ffprobe, stream, '%+#2')).packets : undefined;
-    // The first packet of Vorbis only primes the decoder.
+    // A Vorbis track with one packet is empty too, because its first packet only primes the decoder.
     const isEmpty = packets !== undefined && packets.length <= (stream.codec_name === 'vorbis' ? 1 : 0);
     tracks.push(isEmpty ? { ...stream, isEmpty } : stream);
   }
@@ -68,7 +70,8 @@ async function withVideo(file: string, ffprobe: Ffprobe, probe: Probe, video: St
 }
 
 /**
- * Reads the time of each track's last packet, for files that can be shorter than their stated duration though healthy.
+ * Adds the time of each track's last packet to the probe result. It is needed for files that can be shorter than their
+ * stated duration without being damaged.
  */
 async function withLastTimes(file: string, ffprobe: Ffprobe, probe: Probe): Promise<Probe> {
   const { format, streams } = probe;
@@ -120,7 +123,7 @@ function hexOf(dump: string): string {
 
 function mayBeEmpty(probe: Probe, stream: Stream): boolean {
   const { codec_type, nb_frames, tags } = stream;
-  // In MPEG streams only packets describe a track, so an empty one has no channels or size.
+  // An MPEG stream needs no further check, because an empty track there already shows as having no channels or size.
   if (demuxerOf(probe).startsWith('mpeg')) return false;
   if (codec_type === 'video') return !isDecodable(stream);
   const hasLength = numberOf(nb_frames) > 0 || /[1-9]/.test(tagOf(tags, 'duration') ?? '');
@@ -129,7 +132,7 @@ function mayBeEmpty(probe: Probe, stream: Stream): boolean {
 
 /** Returns the `-read_intervals` value for the video's last seconds, or undefined if its length is unknown. */
 function lastInterval(probe: Probe, video: Stream): string | undefined {
-  // Animations have no index to seek by.
+  // Read a GIF or APNG whole, because it has no index for seeking.
   if (/^(?:gif|apng)$/.test(demuxerOf(probe))) return '%';
   const lengthSec = numberOf(video.duration) || numberOf(probe.format.duration);
   const endSec = numberOf(video.start_time) + lengthSec;
@@ -155,7 +158,7 @@ async function ask(file: string, ffprobe: Ffprobe, show: string[]): Promise<{ an
 
 function unreadable(file: string, label: string, log: string): MediaError {
   if (ENCRYPTION_LOGGED.test(log)) return encrypted(label);
-  // A low score means that only the extension suggested MP4.
+  // A low score in ffprobe's format detection means that only the file's extension suggested MP4.
   const isGuess = log.includes('only with low score');
   if (log.includes('moov atom not found') && !isGuess) {
     const cause = 'it has no index (moov atom not found), as after an interrupted copy or recording';

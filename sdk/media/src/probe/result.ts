@@ -49,7 +49,7 @@ export interface Probe {
 /** The demuxers whose header states the duration. For the others, ffprobe subtracts timestamps, which may jump. */
 const STATES_DURATION = /^(?:mov|matroska|flv|mxf|mp3|flac|wav|w64|aiff|caf|wv|ape|tta)$/;
 
-/** The number of packets before the first keyframe. A broadcast recording starts anywhere. */
+/** Returns the number of packets before the first keyframe. A recording of a broadcast can start between keyframes. */
 export function leadInOf(packets: Probe['packets']): number {
   return Math.max(
     0,
@@ -73,7 +73,9 @@ export function hasCaptions(probe: Probe, stream: Stream): boolean {
   return stream.closed_captions === 1 || sideDataOf(probe, stream, 'A53') !== undefined;
 }
 
-/** Whether a duration of this file comes from its header, unless it {@link isEstimated}. */
+/**
+ * Whether this file's format states the duration in its header. ffprobe may still estimate it: see {@link isEstimated}.
+ */
 export function statesDuration(probe: Probe): boolean {
   return STATES_DURATION.test(demuxerOf(probe));
 }

@@ -39,11 +39,11 @@ export interface Stream {
   readonly side_data_list?: readonly SideData[];
   /** Whether the track has no frames. */
   readonly isEmpty?: boolean;
-  /** The time of its last packet, if the header's duration is in doubt. */
+  /** The time of the track's last packet. It is read only if the duration in the file's header is in doubt. */
   readonly lastSec?: number;
   /** How much audio an edit list hides at the start. */
   readonly hiddenSec?: number;
-  /** The largest values, if the audio format changes midway. */
+  /** The highest channel count and sample rate, and whether the rate changes. Set only if the format changes midway. */
   readonly changesUpTo?: { readonly channels: number; readonly rateHz: number; readonly rateChanges: boolean };
 }
 

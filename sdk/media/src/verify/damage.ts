@@ -7,21 +7,23 @@ import type { Notice } from '../notice.js';
 import { demuxerOf, isEstimated, leadInOf, type Probe } from '../probe/result.js';
 import { mainVideo, numberOf, printable, type Stream, tracksOf } from '../probe/streams.js';
 
-/** The complaints that a healthy file of this kind causes. */
+/**
+ * The errors that ffmpeg logs even for a healthy file of the input's kind, and that therefore do not count as damage.
+ */
 export interface Tolerance {
   readonly undecodablePackets: number;
   readonly corruptPackets: boolean;
   /**
-   * When a Matroska file may end within a block, as recorders often leave it. It is `always` if the file states no
-   * length, and otherwise `if_reached`, which requires the output to have that length.
+   * The condition under which a Matroska file may end within a block, as recorders often leave it. It is `always` if
+   * the file states no length, and otherwise `if_reached`, which requires the output to have the stated length.
    */
   readonly partialBlock?: 'always' | 'if_reached';
 }
 
-/** The first log line of each kind, without its prefixes. */
+/** The first line of ffmpeg's log for each kind of fault in the input, without the line's prefixes. */
 export interface Complaints {
   readonly truncation: string | undefined;
-  /** A truncation that the tolerance allows. */
+  /** The line about a Matroska file that ends within a block, if {@link Tolerance} allows that. */
   readonly partialBlock?: string | undefined;
   readonly damage: string | undefined;
   readonly error: string | undefined;
@@ -34,7 +36,9 @@ const DAMAGED =
 const CORRUPT_PACKET = /corrupt input packet|^Packet corrupt/;
 const UNDECODABLE = /^(?:Error while decoding stream|Error submitting packet to decoder|Decoding error)/;
 const LEVEL = /^((?:\[[^\]\n]{1,120}\] ){0,3}?)\[(info|warning|error|fatal)\] /;
-/** Byte streams are split and joined anywhere, which leaves a partial audio frame or a tag at each end. */
+/**
+ * Matches the formats that can be cut and joined at any byte, which leaves a partial audio frame or a tag at each end.
+ */
 const BYTE_STREAM = /^(?:mpeg|mpegts|avi|mp3|flac|aac|e?ac3|dts)$/;
 const TS_PACKET_BYTES: readonly number[] = [188, 192, 204];
 
@@ -61,7 +65,7 @@ export function truncationOf(probe: Probe): MediaError | undefined {
   return undefined;
 }
 
-/** An AVI that was written to a pipe announces 2^30 frames. */
+/** Whether the stream's frame count is 2^30, the placeholder that an AVI has if it was written to a pipe. */
 export function hasPlaceholderLength({ nb_frames }: Stream): boolean {
   return numberOf(nb_frames) === 2 ** 30;
 }
@@ -74,7 +78,8 @@ export function toleranceOf(probe: Probe): Tolerance {
   return {
     ...(demuxer === 'matroska' && { partialBlock: hasLength ? 'if_reached' : 'always' }),
     undecodablePackets: leadInOf(probe.packets) + edges,
-    // Joined transport streams break the continuity counter. Audio without a length ends with a short read.
+    // Tolerate "corrupt" packets where healthy files have them. Concatenated transport streams break the continuity
+    // counter, and audio that states no length ends with an incomplete read.
     corruptPackets: /^(?:mpegts|au|caf|w64|mp3)$/.test(demuxer) || isStreamedWav(probe),
   };
 }
@@ -83,10 +88,10 @@ export function toleranceOf(probe: Probe): Tolerance {
 export function complaintsIn(log: string, tolerance: Tolerance): Complaints {
   const all = log.split(/[\r\n]/).flatMap((line) => {
     const [prefix, component, level] = LEVEL.exec(line) ?? [];
-    // Plain `info` lines quote the file's name and tags, which may say anything.
+    // Skip ffmpeg's own `info` lines, because they quote the file's name and tags, which may say anything.
     if (prefix === undefined || (level === 'info' && component === '')) return [];
     const text = line.slice(prefix.length).trim();
-    // A segmenting muxer quotes the output's name.
+    // Skip the lines in which a segmenting muxer quotes the output's name, which may say anything.
     return text.startsWith("Opening '") ? [] : [{ level, text }];
   });
   const partial = all.filter(({ text }) => tolerance.partialBlock === 'always' && PARTIAL_BLOCK.test(text));

@@ -7,13 +7,16 @@ import { hasPlaceholderLength, type Tolerance, toleranceOf } from './damage.js';
 
 /** A duration that the output must reach. */
 export interface Length {
-  /** Zero if unknown. */
+  /** The duration in seconds, or zero if it is unknown. */
   readonly durationSec: number;
   /**
    * Whether the duration is reliable. If not, a healthy file can fall short of it, and a shortfall alone is a notice.
    */
   readonly isFirm: boolean;
-  /** How long its packets really last, or zero. An output that reaches this needs no notice. */
+  /**
+   * The time from the input track's first packet to its last, or zero if unknown. An output that is at least this long
+   * needs no notice.
+   */
   readonly packetSpanSec?: number;
 }
 
@@ -48,12 +51,13 @@ export function expectedOf(probe: Probe, tracks: readonly Track[], container: Co
       isKnown && isContinuous(source)
         ? Math.max(0, endOf(probe, source) - Math.max(0, numberOf(source.start_time)))
         : 0,
-    // The last frame of variable-rate video can last for any time, and ffmpeg does not always keep that.
+    // The duration of variable-rate video is unreliable, because its last frame can last for any time, and ffmpeg does
+    // not always keep that time.
     isFirm: isFirm && !(source === video && rate?.isVariable),
     packetSpanSec: packetSpanOf(source),
   }));
   const longest = Math.max(0, ...streams.map(({ durationSec }) => durationSec));
-  // The file's duration is that of its longest stream, which may be one that is left out.
+  // Use the file's duration only if the output keeps all streams, because it is the duration of the longest stream.
   const isWhole = isKnown && probe.streams.every((stream) => tracks.some(({ source }) => source === stream));
   const whole = numberOf(probe.format.duration) - Math.max(0, numberOf(probe.format.start_time));
   return {
@@ -74,7 +78,7 @@ export function expectedOf(probe: Probe, tracks: readonly Track[], container: Co
   };
 }
 
-/** ffprobe's `codec_type`, or `cover`. */
+/** Returns a stream's `codec_type` from ffprobe, or `cover` for cover art. */
 export function typeOf(stream: Stream): string {
   return isCover(stream) ? 'cover' : (stream.codec_type ?? 'unknown');
 }
@@ -89,7 +93,7 @@ export function endOf(probe: Probe, stream: Stream): number {
     // Cap the tag at the file's duration, because a cut file may keep the original's tag.
     return Math.min(tagged, numberOf(probe.format.duration));
   }
-  // ASF, FLV and RealMedia give each stream the duration of the whole file.
+  // Ignore the stream's duration in ASF, FLV and RealMedia, which give each stream the duration of the whole file.
   if (/^(?:asf|flv|rm)$/.test(demuxer) || numberOf(stream.duration) <= 0) return 0;
   // A fragmented MP4 has no frame count, and its duration counts from zero wherever it starts.
   if (demuxer === 'mov' && stream.nb_frames === undefined) return numberOf(stream.duration);

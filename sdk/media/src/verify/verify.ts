@@ -15,7 +15,9 @@ interface Shortfall {
   readonly hasAllPackets: boolean;
 }
 
-/** How close to its announced length a Matroska file that ends within a block must come. */
+/**
+ * If a Matroska input ends within a block, the output may be at most this much shorter than the input's stated length.
+ */
 const REACHED_SEC = 0.05;
 const PARTIAL_END = 'the input ends within a block, as live recordings often do; everything before it is encoded';
 
@@ -55,7 +57,10 @@ export function inputFault({ expected }: Plan, log: string): MediaError | undefi
   return faultOf(expected, log, undefined);
 }
 
-/** Tolerates a partial last block if nothing of the announced length is missing. */
+/**
+ * Returns expectations that tolerate a Matroska input which ends within a block, provided that the output has the whole
+ * length that the input states.
+ */
 function withReachedEnd(expected: Expected, output: Probe, streams: readonly (Stream | undefined)[]): Expected {
   const durationSec = expected.durationSec || expected.statedSec;
   if (expected.tolerance.partialBlock !== 'if_reached' || durationSec === 0 || numberOf(output.format.duration) === 0)
@@ -87,7 +92,7 @@ function matchStreams(expected: Expected, output: Probe): (Stream | undefined)[]
       (stream) => typeOf(stream) === type && (type === 'attachment' || stream.codec_name === codec),
     );
     const [stream] = at < 0 ? [] : left.splice(at, 1);
-    // Matroska lists a video track even if no frame was written.
+    // Treat a video track without a pixel format as missing, because Matroska lists one even if no frame was written.
     return type === 'video' && stream?.pix_fmt === undefined ? undefined : stream;
   });
 }

@@ -21,10 +21,10 @@ import { Reporter } from './reporter.js';
 import { sandboxedProbe } from './sandboxed-probe.js';
 import { StepJobs } from './step-jobs.js';
 
-/** The error codes after which the finished chunks are useless. */
+/** Matches the error codes that make a failed job's finished chunks useless for a retry. */
 const FINAL = /^(?:output_mismatch|input_(?!missing)\w+)$/;
 const CHUNK = /(?:^|\/)chunk-[\w-]{1,64}\.\w{3}$/;
-/** Matches a downloaded output of fleet-outputs.ts. */
+/** Matches the name that fleet-outputs.ts gives to a downloaded output. */
 const OUTPUT = /^output-\d+-[0-9a-f]{16}(?:\.[^.]*)?$/;
 const KILLED = ['memory_limit', 'killed'];
 const MAX_TRIES = 3;
@@ -57,7 +57,7 @@ export class Coordinator {
     this.log = new Spool(jobFile(job.stateDir, job.context.jobId, 'log'));
   }
 
-  /** Runs the whole job, and cleans up after it. A job without chunks passes through. */
+  /** Runs the whole job and cleans up after it, whether or not the job has chunks. */
   async around(work: () => Promise<JsonObject>): Promise<JsonObject> {
     const { order, stateDir, context } = this.job;
     try {
@@ -72,7 +72,7 @@ export class Coordinator {
       const error = asDiskFailure(cause, order);
       throw await this.#cleanUp(error).catch(async (later: unknown) => {
         if (!isDiskError(later)) return later;
-        // The folder cannot be read, so its chunks stay.
+        // The cleanup met a disk error, so leave the chunks where they are.
         if (!context.signal.aborted) await this.steps.cancelAll();
         return error;
       });
@@ -142,7 +142,7 @@ export class Coordinator {
 
   #startOver(): void {
     this.notices.length = 0;
-    // A part gets no such note, because its log is parsed as ffmpeg's output.
+    // Add no restart notice to a part of a chunked encode, because its log is parsed as ffmpeg's output.
     if (this.job.order.step === undefined) this.#note('started_over', STARTS_OVER);
   }
 
@@ -156,13 +156,13 @@ export class Coordinator {
     const { order, stateDir, context } = this.job;
     const parent = chunkParentOf(stateDir, context.jobId);
     if (parent !== undefined && !(await this.disks.canCleanUp(parent))) {
-      // The job was stopped while its disk hangs, so its chunks stay.
+      // Leave the chunks where they are, because the job was stopped while their disk hangs.
       if (await this.steps.cancellation().catch(() => undefined)) await this.steps.cancelAll();
       return error;
     }
     const folder = chunkFolderOf(stateDir, context.jobId, pathExists);
     if (folder === undefined) return context.signal.aborted ? error : explainedByOutFolder(error, order);
-    // Ask the broker, because a part's cancellation may arrive before that of the job itself.
+    // Ask the broker whether the job was cancelled, because a part's cancellation may arrive before the job's own.
     const cancellation = await this.steps.cancellation().catch(() => undefined);
     if (cancellation === 'cancelled') await this.discard();
     else if (cancellation === 'interrupted') await this.steps.cancelAll();
@@ -213,7 +213,7 @@ function markAt(path: string): string {
 function asTaskError(cause: unknown, folder: string): unknown {
   const { code, message, path, errno } = cause as NodeJS.ErrnoException;
   if (fullDiskCode(cause) !== undefined || code === 'disk_full') {
-    // Keep the message of the space check before the encode, because only that one has figures.
+    // Keep the message if it comes from our own check of free space, because only that message states the sizes.
     const text =
       code === 'ENOSPC' && errno === undefined
         ? message

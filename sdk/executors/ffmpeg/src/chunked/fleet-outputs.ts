@@ -30,7 +30,10 @@ export class FleetOutputs {
     this.#record = join(folder, `result-${stamp}.json`);
   }
 
-  /** Only the inputs go into the fingerprint (`stamp`), because the folder belongs to one command. */
+  /**
+   * Opens the outputs in a folder of chunks. Their fingerprint (`stamp`) covers the inputs but not the command, because
+   * the folder belongs to one command.
+   */
   static async open(folder: string, command: PreparedCommand): Promise<FleetOutputs> {
     const { verdict, renamed, shown } = command;
     const read = [...verdict.inputs.map((name) => realPath(renamed.names, name)), ...shown.map(({ path }) => path)];
@@ -48,7 +51,8 @@ export class FleetOutputs {
         if (/^(?:output|result)-/.test(name)) rmSync(join(this.folder, name));
       return undefined;
     }
-    // A kill between the download and the record costs only the log and the notices.
+    // The result file is missing if the job was killed right after the download. Only the log and notices are lost
+    // then.
     const saved = pathExists(this.#record) ? (JSON.parse(readFileSync(this.#record, 'utf8')) as EncodeResult) : {};
     const result = { log: '', chunks: 1, notices: [], ...saved, outputs: this.#paths };
     return { ...result, notices: [RESUMED, ...result.notices] };
@@ -67,8 +71,8 @@ export class FleetOutputs {
   }
 
   /**
-   * Puts the outputs into the job's work folder, which a restart discards. A joined output is moved, because its chunks
-   * can be joined again. Other outputs are linked or copied, so that they survive.
+   * Puts the downloaded outputs into the job's work folder. A restart discards that folder, so they are linked or
+   * copied. An output that was joined from chunks is moved instead, because the chunks can be joined again.
    */
   async handOver({ outputs, chunks }: EncodeResult): Promise<void> {
     const { verdict, run } = this.command;

@@ -52,11 +52,14 @@ export interface FleetJob {
 const PASSING = ['gateway_away', 'store_failed', 'session_lost', 'no_runner'];
 const UNAUTHORIZED = 401;
 const TRY_AGAIN_MS = 5_000;
-/** This file in the folder of chunks shows that a runner has taken work, so the address and token were right. */
+/**
+ * The name of a marker file in the folder of chunks. It shows that a runner has taken work from this job, so the
+ * gateway's address and token were right.
+ */
 const REACHED = 'reached';
 /**
- * The kinds of part that the coordinator runs itself, because in the queue they would keep runners idle. A cut only
- * copies packets, and all chunks wait for the scan.
+ * The kinds of part that the coordinator runs itself, because runners would idle while these waited in the broker's
+ * queue. A `cut` only copies one chunk's packets, and no chunk can start before the audio `scan` has ended.
  */
 const AT_ONCE: readonly (StepKind | undefined)[] = ['cut', 'scan'];
 
@@ -85,8 +88,8 @@ export async function runOnFleet(fleet: FleetJob): Promise<PresetEnd> {
     outputs.record(result);
   } else {
     if (result.fallback !== undefined) coordinator.inOnePiece(result.fallback);
-    // The earlier run may have been killed before it cleared the store. Ignore a failure, because the delivery does not
-    // need the gateway.
+    // Clear the job's files from the object store, because the earlier run may have been killed before it did so.
+    // Ignore a failure, because delivering the outputs does not need the gateway.
     await clearFleet(coordinator.job, fleet.gateway, coordinator.job.context.jobId).catch(() => undefined);
   }
   await coordinator.modes.deliver(run.signal);
@@ -97,7 +100,10 @@ export async function runOnFleet(fleet: FleetJob): Promise<PresetEnd> {
   return { exitCode: 0, stderrTail: result.log, durationMs: Math.round(performance.now() - startedAt), report };
 }
 
-/** Ends the work of the job `of` at the gateway, and removes its files from the store. @throws TaskError */
+/**
+ * Ends the gateway's work for the local job whose id is `of`, and removes that job's files from the object store.
+ * @throws TaskError
+ */
 export async function clearFleet({ stateDir, context }: LocalJob, gateway: GatewayOrder, of: string): Promise<void> {
   try {
     await withCa(gateway.ca, () => discardEncode(accessOf(stateDir, of, gateway), of, context.signal));
@@ -127,7 +133,7 @@ async function encodeWithRetries(
   const contact = new GatewayContact(job.stateDir, fleet.gateway.url, submittedAt);
   contact.watch((outage) => {
     reporter.outage = outage;
-    // Clear this too, because the engine client withdraws its own report of the outage only a moment later.
+    // Clear `waitingForFleet` too, because the engine client withdraws its own report of the outage a moment later.
     if (outage === undefined) reporter.waitingForFleet = undefined;
   });
   for (;;) {
@@ -140,8 +146,8 @@ async function encodeWithRetries(
       return result;
     } catch (error) {
       if (!(error instanceof EngineError)) throw error;
-      // An upload that cannot read its file is no outage of the store. The engine client has already repeated it like
-      // one, which takes about eight minutes in all.
+      // If an upload could not read its local file, fail with that disk error, because the store is not at fault. The
+      // engine client has already retried the upload as it does in an outage, for about eight minutes.
       if (error instanceof StoreFailed && isDiskError(error.cause)) throw error.cause;
       if (error instanceof ProgramFailed && 'argv' in request) fleet.coordinator.log.write(Buffer.from(error.output));
       const hasWorked = hasReachedRunner(workplace) || (contact.outage !== undefined && contact.isKnown);
@@ -167,8 +173,8 @@ function showWait({ reporter, modes }: Coordinator, why: string | undefined): vo
 }
 
 /**
- * Fails the job if neither a runner nor this host has an encoder or filter, because the name is probably a typo. If
- * this host has it, the job waits for a runner that has it too.
+ * Fails the job if it needs an encoder or filter that neither a runner nor this host has, because the name is probably
+ * a typo. If only this host has the encoder or filter, the job waits for a runner that has it too.
  */
 function refuseUnknown(
   { services: { capabilities } }: LocalJob,
@@ -189,7 +195,7 @@ function optionsOf(fleet: FleetJob, workplace: Workplace): EncodeOptions {
   const { signal, jobId } = job.context;
   return {
     ...{ cwd, chunkSec, signal, group: jobId, workDir: workplace.folder },
-    // Keep the chunks, so that a kill before the delivery costs only the join.
+    // Keep the chunks, so that a job that is killed before it delivers its output only has to join them again.
     keepChunks: true,
     tools: {
       ffprobe: coordinator.probeFor(command, checkInput),

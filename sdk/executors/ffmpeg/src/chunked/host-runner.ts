@@ -39,7 +39,7 @@ import { otherProgram } from '../local/refusals.js';
 import type { Coordinator, Workplace } from './coordinator.js';
 import { digest, type StepEnd } from './step-jobs.js';
 
-/** Filters such as loudnorm and volumedetect log their measurements. */
+/** Matches filters that write measurements to the log, such as loudnorm and volumedetect. */
 const MEASURING = /print_format|detect\b|\b(?:astats|ebur128|drmeter|replaygain)\b/;
 const LOG_CHARACTERS = 4_000;
 
@@ -92,8 +92,8 @@ class HostRunner implements EncodeRunner<PresetEnd> {
   }
 
   /**
-   * The file that says why this attempt has given up its chunks. After a restart, the coordinator must follow the same
-   * single-piece part, because a new part would count its crashes from zero.
+   * The file that records why this attempt fell back to an unchunked encode. With it, a restarted coordinator waits for
+   * the same unchunked part, because a new part would count its crashes from zero.
    */
   get #fallbackFile(): string {
     const { jobId, attempt } = this.coordinator.job.context;
@@ -108,7 +108,7 @@ class HostRunner implements EncodeRunner<PresetEnd> {
     const alsoReads = this.command.shown.map(({ path }) => path).filter((path) => statSync(path).isFile());
     const { cache } = this.command.run;
     const reclaimableBytes = async (folder: string, wantedBytes?: number): Promise<number> => {
-      // Waits for the space of entries that were just evicted.
+      // Wait until the cache entries that were just evicted have freed their disk space.
       await hostRoom(folder, 0, cache, wantedBytes);
       return cache?.folder.bytesOnDiskOf(folder) ?? 0;
     };
@@ -127,8 +127,8 @@ class HostRunner implements EncodeRunner<PresetEnd> {
   }
 
   /**
-   * Returns the runner for the chunks. It reports neither free slots nor starts, so the pipeline keeps two chunks under
-   * way at a time. An encoder uses many cores itself.
+   * Returns the runner for the chunks. It reports neither free slots nor the start of a chunk, so the scheduler keeps
+   * two chunks under way at a time. That is enough, because one encoder uses many cores.
    */
   chunks(plan: ChunkPlan, { input, workDir, stamp, checkLog }: ChunkSource): PipelineRunner {
     const { steps, job } = this.coordinator;

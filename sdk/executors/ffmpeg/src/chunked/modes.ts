@@ -23,8 +23,8 @@ export class Modes {
   #mode: Mode = 'planning';
   #programs = 0;
   /**
-   * The id of the busy period. It is unique across the job's executions, so that an old report is never taken for the
-   * current one.
+   * The id of the current span of time in the mode `busy`. It is unique across the job's executions, so that an old
+   * progress report is never taken for the current one.
    */
   #period = Date.now();
   #linger: NodeJS.Timeout | undefined;
@@ -40,7 +40,7 @@ export class Modes {
     return this.#mode === 'planning';
   }
 
-  /** Gives up the slot or ends a delivery, because other jobs do the encoding from here on. */
+  /** Gives up the job's slot, or leaves the mode `delivering`. Call it when other jobs take over the encoding. */
   delegate(): void {
     if (this.#mode === 'planning' || this.#mode === 'delivering') this.#enter(this.#programs > 0 ? 'busy' : 'waiting');
   }

@@ -35,7 +35,10 @@ export class Reporter {
   /** A suffix for the progress text while some parts wait and others work. */
   #waitingParts = '';
   #transfer: EncodeProgress['transfer'];
-  /** The basis of the estimated time left. It excludes the chunks of earlier runs and the time spent waiting. */
+  /**
+   * The basis of the estimated time left: the progress at which measuring began, and the working time since then. It
+   * excludes the chunks of earlier runs and the time spent waiting.
+   */
   #pace: { from: number; ms: number } | undefined;
 
   constructor(
@@ -43,7 +46,10 @@ export class Reporter {
     private readonly watchOwnJob: () => AsyncIterable<ProgressReport>,
   ) {}
 
-  /** Starts the reports that give up the slot. `busy` is the period of the job's own work, if any; see modes.ts. */
+  /**
+   * Starts or updates the periodic progress reports that tell the broker that this job needs no slot. While the
+   * coordinator runs probes, cuts or its delivery, `busy` is the id of that span of work (see modes.ts).
+   */
   coordinate(busy: number | undefined): void {
     this.#busy = busy;
     if (this.#timer === undefined) this.#listen().catch(() => undefined);
@@ -57,7 +63,7 @@ export class Reporter {
   }
 
   showChunks({ share, finished, chunks, detail, transfer }: EncodeProgress): void {
-    // Each transfer, and each retry of one, has its own percentage and estimate.
+    // Restart the time estimate for each upload or download, and for each retry of one, as its percentage starts anew.
     const before = this.#transfer;
     if (transfer?.stage !== before?.stage || (transfer?.share ?? 0) < (before?.share ?? 0)) this.#pace = undefined;
     this.#transfer = transfer;

@@ -20,7 +20,7 @@ import { STDERR_TAIL_BYTES } from '../ops/media-ops.js';
 import type { MediaServices } from '../ops/services.js';
 
 const NO_LIMIT = 0;
-/** Exit codes from here on mean a signal. */
+/** An exit code of this value or higher means that a signal ended the program. */
 const SIGNALLED = 128;
 
 /** Returns an ffprobe function. The last word of each argv must be the file. */

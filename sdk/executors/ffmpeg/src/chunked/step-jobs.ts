@@ -35,13 +35,13 @@ import type { Reporter } from './reporter.js';
 
 export interface StepEnd {
   readonly exitCode: number;
-  /** The whole log. */
+  /** The part's whole log, despite the field's name. */
   readonly stderrTail: string;
 }
 
 /**
- * Errors that say nothing about the command. `not_local` is one, because a part of release 0.3.0 may have lost its
- * order in a power cut.
+ * Matches the error codes that point to a fault of the host and not of the command. `not_local` is among them, because
+ * a part that reelhost 0.3.0 enqueued may have lost its order file in a power cut.
  */
 const HOST_FAULT = /^(?:executor_lost|memory_limit|not_local|output_lost|\w+_unavailable)$/;
 /** The exit codes after SIGKILL and SIGTERM in a sandbox, and ffmpeg's own exit code after a signal. */
@@ -112,7 +112,7 @@ export class StepJobs {
     }
   }
 
-  /** The coordinator's own reports, as the broker pushes them. */
+  /** Yields the coordinator's own progress reports as the broker sends them back. */
   async *ownReports(): AsyncIterable<ProgressReport> {
     const handle = (await this.#broker()).attach(this.job.context.jobId);
     handle.outcome.catch(() => undefined);
@@ -124,9 +124,9 @@ export class StepJobs {
   }
 
   /**
-   * Returns `cancelled` if a user cancelled the job, or `interrupted` if it ended with the attempt of its script. The
-   * abort signal cannot tell, because the broker also abandons an execution that was disconnected too long, and starts
-   * another.
+   * Returns `cancelled` if a user cancelled the job, or `interrupted` if the job is a step that was stopped with its
+   * parent's attempt. The abort signal does not show this, because it also fires when the broker abandons an execution
+   * that was disconnected too long, and starts another.
    */
   async cancellation(): Promise<'cancelled' | 'interrupted' | undefined> {
     const client = await this.#broker();

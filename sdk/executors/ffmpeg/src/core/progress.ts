@@ -68,8 +68,7 @@ export class ProgressParser {
     const key = line.slice(0, equals).trim();
     const value = line.slice(equals + 1).trim();
     const number = finite(value);
-    // out_time_ms is in microseconds as well (an old mistake of ffmpeg that it keeps); builds before 4.x have only that
-    // one.
+    // Despite its name, out_time_ms is in microseconds too. ffmpeg builds before 4.x do not print out_time_us.
     if ((key === 'out_time_us' || key === 'out_time_ms') && number !== undefined && number >= 0)
       this.#block.outTimeUs = number;
     else if (key === 'frame' && number !== undefined && number >= 0) this.#block.frame = number;

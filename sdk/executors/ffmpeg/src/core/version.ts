@@ -13,7 +13,7 @@ export interface ProgramVersion {
   minor?: number;
 }
 
-/** libavcodec major → first release with it. */
+/** For each major version of libavcodec, the first ffmpeg release that has it. */
 const AVCODEC_RELEASES: Readonly<Record<number, { major: number; minor: number }>> = {
   56: { major: 2, minor: 4 },
   57: { major: 3, minor: 0 },
@@ -24,7 +24,7 @@ const AVCODEC_RELEASES: Readonly<Record<number, { major: number; minor: number }
   62: { major: 8, minor: 0 },
   63: { major: 9, minor: 0 },
 };
-/** libavcodec 58.134 came with 4.4. */
+/** The minor version of libavcodec 58 in ffmpeg 4.4. */
 const AVCODEC_4_4 = 134;
 
 /** Parses the output of `ffmpeg -version`. */

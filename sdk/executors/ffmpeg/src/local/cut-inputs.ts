@@ -12,7 +12,7 @@ import type { FileError } from './file-errors.js';
 
 interface FileEnd {
   readonly size: number;
-  /** The last bytes, one fewer than an ADTS header has. */
+  /** The file's last six bytes, which is one byte fewer than the header of an AAC frame (ADTS) has. */
   readonly tail: Buffer;
 }
 
@@ -22,9 +22,9 @@ const ADTS_HEADER_BYTES = 7;
 /** Whether a file's end explains EIO. The keys are extensions, because `-v error` hides the demuxer's name. */
 const EXPLAINS_EIO: Readonly<Record<string, (end: FileEnd) => boolean>> = {
   '.gsm': ({ size }) => size % GSM_FRAME_BYTES !== 0,
-  // Only a cut within a header gives EIO. A header begins with twelve set bits.
+  // An AAC file gives EIO only if it ends within a frame header, which begins with twelve set bits.
   '.aac': ({ tail }) => tail.some((byte, at) => byte === 0xff && (tail[at + 1] ?? 0xff) >= 0xf0),
-  // Musepack's frames have neither a marker nor a fixed size.
+  // Accept any end of a Musepack file as a truncation, because its frames have neither a marker nor a fixed size.
   '.mpc': () => true,
 };
 

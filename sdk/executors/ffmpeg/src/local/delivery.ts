@@ -22,14 +22,15 @@ import { needsFreeName, refuseTakenSegment } from './segments.js';
 const FLUSHES_AT_ONCE = 16;
 
 /**
- * How one output is delivered. `mark` is a marker that keeps this job's temporary and fallback names apart from others.
+ * The settings for delivering one output. `mark` is a text that makes this job's temporary and fallback file names
+ * differ from those of other jobs.
  */
 export interface DeliveryTerms {
   /** Whether the output may replace an existing file. */
   readonly replaces: boolean;
   readonly creator: Creator;
   readonly mark: string;
-  /** The folder whose default ACL the file was created under. */
+  /** The folder whose default ACL the output inherited when it was created. */
   readonly madeIn: string;
   /** Receives each way in which the result differs from a file written in place. */
   notice(code: string, message: string): void;
@@ -58,7 +59,7 @@ export async function bringBeside(from: string, to: string, terms: DeliveryTerms
   try {
     if (created !== undefined) terms.notice('folder_created', `created the folder ${dir}`);
     const permissions = old ?? permissionsOfNew(beside, terms.creator);
-    // A renamed file keeps the ACL of the folder it was made in, so an output for another folder is copied.
+    // Copy an output that goes to another folder, because a renamed file keeps the ACL of the folder it was made in.
     const isRenamed = dirname(created ?? to) === terms.madeIn && (await takesMode(from, permissions.mode));
     const staged = isRenamed ? from : await copyAnew(from, beside, permissions.mode);
     if (old !== undefined) await copyAttributes(to, staged);
@@ -81,7 +82,7 @@ export async function bringBeside(from: string, to: string, terms: DeliveryTerms
   };
 }
 
-/** False if the file has another mode and its disk refuses `chmod`. Only a new file can get that mode then. */
+/** Whether the file has `mode` or can be given it. If its disk refuses `chmod`, only a new file can get that mode. */
 async function takesMode(path: string, mode: number): Promise<boolean> {
   const own = statSync(path).mode;
   if ((own & 0o777) === (mode & 0o777)) return true;
@@ -102,15 +103,15 @@ async function copyAnew(from: string, to: string, mode: number): Promise<string>
 }
 
 /**
- * Flushes the files, so that a power cut leaves no empty file under a final name. Concurrent flushes share a commit of
- * the disk.
+ * Flushes the files, so that a power cut leaves no empty file under a final name. The flushes run concurrently, so that
+ * the file system can combine them.
  */
 export async function flushAll(finished: readonly FinishedFile[]): Promise<void> {
   for (let at = 0; at < finished.length; at += FLUSHES_AT_ONCE)
     await Promise.all(finished.slice(at, at + FLUSHES_AT_ONCE).map(({ beside }) => flushFile(beside)));
 }
 
-/** Gives the final names and makes them durable. @throws TaskError output_exists */
+/** Gives the outputs their final names, and makes those names durable. @throws TaskError output_exists */
 export async function giveNames(finished: readonly FinishedFile[]): Promise<{ path: string; bytes: number }[]> {
   const outputs: { path: string; bytes: number }[] = [];
   const segments = await nameNewSegments(finished);
@@ -120,8 +121,8 @@ export async function giveNames(finished: readonly FinishedFile[]): Promise<{ pa
 }
 
 /**
- * Names the segments that need a free name. They go first, so that a job that loses a name to another job fails before
- * it replaces a file or publishes its playlist.
+ * Gives final names to the playlist segments that may not replace a file. They are named first, so that if another job
+ * has taken one of the names, this job fails before it replaces a file or publishes its playlist.
  */
 async function nameNewSegments(finished: readonly FinishedFile[]): Promise<ReadonlyMap<FinishedFile, string>> {
   const paths = new Map<FinishedFile, string>();

@@ -28,8 +28,8 @@ export interface FileCheck {
 const LOG_BYTES = 4_000;
 const ADVICE = 'check the disk or share, and try again';
 /**
- * The error codes whose cause is a file system call. The cause of another error may be a socket, which uses the same
- * codes.
+ * The TaskError codes whose `cause` is the error of a file system call. The `cause` of any other TaskError may come
+ * from a socket, whose system error codes would be mistaken for those of a disk.
  */
 const WRAPPING: readonly string[] = ['output_folder', 'ffmpeg_unavailable', 'ffprobe_unavailable'];
 const PLAYLIST = /\.(?:m3u8|mpd)$/i;
@@ -69,10 +69,11 @@ export function executeChecked(check: FileCheck): typeof execute {
 function writeFailure(error: FileError, check: FileCheck, exitCode: number, stderrTail: string): TaskError {
   const message = `cannot write ${describe(error, check)}`;
   if (error.code !== undefined) return unavailable(`${message}; ${ADVICE}`, { stderrTail });
-  // After a failed write, the segment muxer gives another reason for its trailer.
+  // Check the whole log for a full disk too, because after a failed write the segment muxer gives a different reason
+  // when it cannot finish the file.
   if (isLackOfSpace(error.reason) || isDiskFull(exitCode, stderrTail))
     return new TaskError('disk_full', `no space is left on the disk of ${check.nameOf(error.name)}`);
-  // An earlier error may be the cause.
+  // If ffmpeg failed, put its reason first, because an earlier error may have caused the failed write.
   const earlier = exitCode === 0 ? '' : `${failure(exitCode, stderrTail).message}; `;
   // Report a non-zero exit code, because `reelhost run` exits with it, and a chunked encode reads it.
   return new TaskError('ffmpeg_failed', earlier + message, { details: { exitCode: exitCode || 1, stderrTail } });
@@ -93,7 +94,8 @@ export async function checkPlaylistDisk(
   made: readonly string[],
   files: readonly CommandFile[],
 ): Promise<void> {
-  // With `-f`, a playlist can have any name. The targets of the tee muxer have no kind.
+  // Detect a playlist by both extension and muxer, because with `-f` it can have any name, and the muxers of the tee
+  // muxer's targets are not recorded.
   const hasPlaylist =
     made.some((name) => PLAYLIST.test(name)) || files.some(({ kind }) => kind === 'hls' || kind === 'dash');
   const code = hasPlaylist ? await probeWrite(workFolder) : undefined;
@@ -130,7 +132,7 @@ export function asDiskFailure(error: unknown, { argv }: LocalRunOrder): unknown 
   const cause = error instanceof TaskError && WRAPPING.includes(error.code) ? error.cause : error;
   const code = diskErrorCode(cause);
   if (code === undefined) return error;
-  // A call on a descriptor reports no path.
+  // Name the command's inputs and output if the error has no path, as after a call on a file descriptor.
   const named = argv.filter((_, at) => argv[at - 1] === '-i' || at === argv.length - 1);
   const { path = named.join(' or ') } = cause as NodeJS.ErrnoException;
   return unavailable(`cannot access ${path}: ${DISK_ERROR_TEXTS[code][0]} (${code}); ${ADVICE}`, {}, cause);

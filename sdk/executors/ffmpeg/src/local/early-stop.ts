@@ -6,8 +6,8 @@ import { interruptIfStopping } from '@reelhost/sdk/internal';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 
 /**
- * Interrupts the job of an ffmpeg that has ended without any progress, if the executor is stopping. A command without
- * an input reports none, and one with its own `-progress` reports elsewhere.
+ * Interrupts the job if the executor is stopping. Call it when ffmpeg has ended without reporting progress. It skips
+ * commands without an input, which never report progress, and those that redirect it with their own `-progress`.
  * @throws the reason of `signal`
  */
 export async function throwIfStoppedEarly(argv: readonly string[], signal: AbortSignal): Promise<void> {

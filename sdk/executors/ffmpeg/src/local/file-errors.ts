@@ -46,7 +46,7 @@ const MAX_LINE_CHARACTERS = 65_536;
 const PREFIX =
   /^(?:[\d :-]{8,19}\.\d{3} )?(?:\[([^\]@]{1,80}) @ \w{1,18}\] ){0,2}(?:\[(?:trace|debug|verbose|info|warning|error|fatal)\] )?/;
 const FINISHING = /^Error (?:writing trailer(?: of)?|closing file)(?: |$)/;
-/** Release 5 goes on after a target of the tee muxer has failed, even without `onfail=ignore`. */
+/** Matches the failure of one target of the tee muxer, after which ffmpeg 5 continues even without `onfail=ignore`. */
 const TEE_FAILURE = /^Slave muxer #\d{1,4} failed: ([^,]{1,80}), continuing /;
 const UNOPENED = "Failed to open file '";
 const CLOSED_PIPE: readonly string[] = ['Broken pipe', 'Connection reset by peer'];
@@ -60,7 +60,9 @@ export class FileErrors {
   readonly reads: FileError[] = [];
   /** The first disk error of an output, or the first error of any kind while an output was finished. */
   write: FileError | undefined;
-  /** A segment that the HLS muxer could not create. It gives no reason, and exits with 0 if that was the last one. */
+  /**
+   * A segment that the HLS muxer could not create. ffmpeg gives no reason, and exits with 0 if it was the last segment.
+   */
   segment: FileError | undefined;
   /** The line in which bubblewrap says that a disk error kept it from mounting a file. */
   mount: string | undefined;
@@ -73,8 +75,8 @@ export class FileErrors {
   readonly #hasMovieFilter: boolean;
   #rest = '';
   /**
-   * The first disk error of a written packet. Release 5 names no output for it, and may then give another reason for
-   * the trailer.
+   * The first disk error while a packet was written. ffmpeg 5 does not name the output in that line, and may give a
+   * different reason when it later fails to finish the file.
    */
   #packetError: Line | undefined;
 
@@ -116,13 +118,13 @@ export class FileErrors {
 
   #takeRead(line: Line): void {
     const { reason, code } = line;
-    // Require a movie filter, because GPU filters report EIO too.
+    // Count a filter's error as a read error only if the command has a `movie` filter, as GPU filters report EIO too.
     if (code !== undefined && line.subject === 'Error while filtering' && this.#hasMovieFilter)
       this.#addRead({ name: 'the file of a movie filter', reason, code });
     const input = this.#inputOf(line);
     if (input === undefined || input.name === 'pipe:0' || this.#endedLists.has(input)) return;
     if (code !== undefined) this.#addRead({ name: input.name, reason, code });
-    // After a corrupt entry has ended a list, ffmpeg 5 reads on, and the concat demuxer answers that with EIO.
+    // Ignore a concat list's errors after a corrupt entry has ended it, because ffmpeg 5 reads on and then gets EIO.
     else if (input.kind === 'concat' && line.source === '' && /^(?:Invalid data|End of file)/.test(reason))
       this.#endedLists.add(input);
   }
@@ -137,7 +139,8 @@ export class FileErrors {
    */
   #inputOf({ source, subject }: Line): CommandFile | undefined {
     if (source !== '') return this.#inputs[Number(/^in#(\d{1,4})/.exec(source)?.[1])];
-    // A demuxer's line loses its prefix if another thread is in the middle of a line. Tags are indented further.
+    // Accept a demuxer's error without its prefix, which is lost if another thread is in the middle of a line. A file's
+    // tags cannot imitate such a line, because ffmpeg indents them further.
     if (subject.endsWith('Error during demuxing') && !subject.startsWith('   '))
       return this.#inputs.find(({ name }) => name !== 'pipe:0');
     return this.#inputs.find(({ name }) => name === subject);
@@ -149,9 +152,10 @@ export class FileErrors {
     if (subject === 'av_interleaved_write_frame()') this.#packetError ??= line;
     const { name, kind } = this.#outputOf(line) ?? {};
     if (name === undefined || STREAM_OUTPUTS.has(name)) return;
-    // The tee muxer can have a pipe among its targets.
+    // Ignore a closed pipe among the tee muxer's targets, because it is not a file error.
     if (name.includes('pipe:') && CLOSED_PIPE.includes(reason)) return;
-    // Release 5 reports the broken last packet of a cut input in this way, and the HLS muxer still writes its trailer.
+    // Ignore this error for HLS. ffmpeg 5 logs it for the broken last packet of a truncated input, and the HLS muxer
+    // still finishes its output.
     const isBrokenPacket = subject.startsWith('Error writing trailer') && reason.startsWith('Invalid data');
     if (kind === 'hls' && isBrokenPacket && this.#packetError === undefined) return;
     const cause = this.#packetError ?? line;

@@ -7,8 +7,9 @@ import { type FoundFile, fileMark } from '@reelhost/daemon/local-run';
 import { TaskError } from '@reelhost/sdk';
 
 /**
- * The open mode, which is `O_PATH` on Linux. Closing any other descriptor waits for a share that hangs, and each new
- * child process closes its copy while this process waits for it.
+ * The mode in which the input is held open, which is `O_PATH` on Linux. Closing any other kind of descriptor blocks
+ * while its network share hangs. That would block this process too, because it waits while each new child process
+ * closes its copy of the descriptor.
  */
 const ACCESS = process.platform === 'linux' ? 0o10000000 : constants.O_RDONLY;
 
@@ -24,7 +25,7 @@ export class FoundInput {
     try {
       this.#descriptor = openSync(found.path, ACCESS | constants.O_NOFOLLOW | constants.O_NONBLOCK);
     } catch {
-      // The validator reports a file that is missing or unreadable.
+      // Ignore the error, because the validator reports a file that is missing or unreadable.
     }
     try {
       this.#standing = standingOf(found);
@@ -45,7 +46,8 @@ export class FoundInput {
     try {
       if (this.#descriptor !== undefined) closeSync(this.#descriptor);
     } catch {
-      // A share that has reconnected fails this call. The job's outcome is decided, and nothing was read from here.
+      // Closing fails on a network share that has reconnected. Ignore that, because the job's outcome is already
+      // decided, and nothing was read through this descriptor.
     }
   }
 }

@@ -21,7 +21,10 @@ export class JobDisks {
 
   constructor(private readonly signal: AbortSignal) {}
 
-  /** Waits for these absolute paths, and includes them in later waits. @throws TaskError when the job is stopped */
+  /**
+   * Waits until the disks of these absolute paths respond, and includes the paths in later waits.
+   * @throws TaskError when the job is stopped
+   */
   async add(paths: readonly string[]): Promise<void> {
     this.include(paths);
     await this.wait(paths);
@@ -32,7 +35,7 @@ export class JobDisks {
     this.#paths = [...new Set([...this.#paths, ...paths])];
   }
 
-  /** Waits without a limit. @throws TaskError when the job is stopped */
+  /** Waits, without a time limit, until the disks of these paths respond. @throws TaskError when the job is stopped */
   async wait(paths: readonly string[] = this.#paths): Promise<void> {
     await waitForDisks(paths, this.signal, scripts.run).catch(() => {
       throw abortReason(this.signal);

@@ -30,14 +30,16 @@ export async function deliver(job: LocalJob, command: PreparedCommand, report: J
   const isForced = verdict.model.global.some(({ name }) => name === 'y');
   const notices = [...((report['notices'] ?? []) as JsonObject[])];
   const notice = (code: string, message: string): void => {
-    // A watch is expected to create folders, so it gets no notice. Each code is reported once, also for a sequence.
+    // Omit `folder_created` for a watch's job, which is expected to create folders. Report each notice code only once,
+    // even if the job has many outputs.
     const isExpected = code === 'folder_created' && found !== undefined;
     if (!isExpected && !notices.some((known) => known['code'] === code)) notices.push({ code, message });
   };
   const made = await madeFiles(run.sessionDir, shown);
   requireOutFolder(order);
   await checkPlaylistDisk(run.sessionDir, made, verdict.model.files);
-  // Check the inputs again, because the names of segments and pictures were unknown before the encode.
+  // Check again that no output replaces an input, because the names of segments and pictures were unknown before the
+  // encode.
   const targets = made.map((name) => realPath(renamed.names, name));
   refuseReplacedInputs(targets, verdict, renamed.names);
   const segments = found && (await findSegments(run.sessionDir, made));
@@ -49,7 +51,7 @@ export async function deliver(job: LocalJob, command: PreparedCommand, report: J
       const replaces = isForced || (replaceable?.has(fileMark(to) ?? '') ?? !guarded.includes(to));
       const mark = `${jobId.slice(0, 8)}${at === 0 ? '' : `-${at}`}`;
       const terms = { replaces, creator: order, mark, madeIn: dirname(run.sessionDir), notice };
-      // Only a link that the user named is followed: others may write in the output folder of a watch.
+      // Follow a link only if the user named it as an output, because other users may write in a watch's output folder.
       const target = found === undefined && guarded.includes(to) ? behindLinks(to) : to;
       requireOutFolder(order);
       const from = join(run.sessionDir, name);
@@ -57,7 +59,7 @@ export async function deliver(job: LocalJob, command: PreparedCommand, report: J
       finished.push(segments?.has(name) === true ? { ...file, isSegment: true } : file);
     }
     for (const file of finished) await refuseTakenSegment(file);
-    // NFS can report a full disk or a quota as late as the flush, and a new name needs space too.
+    // Expect a full disk here too, because NFS can report one as late as the flush, and a new file name needs space.
     const ifFull = (error: NodeJS.ErrnoException): never => throwWriteError(error, targets[0] ?? run.sessionDir);
     await flushAll(finished).catch(ifFull);
     const old = found === undefined ? [] : resultsOfOtherFiles(found, finished);

@@ -1,6 +1,7 @@
 /**
- * Runs the executions of one job in turn, because they share its folders. An executor that wakes from a stall gets the
- * next execution together with the cancellation of the last, so the new one waits until the old one has cleaned up.
+ * Runs the executions of one job one after another, because they share the job's folders. An executor that wakes from a
+ * stall receives a new execution together with the cancellation of the old one, so the new one must wait until the old
+ * one has cleaned up.
  */
 export class JobTurns {
   readonly #ends = new Map<string, Promise<unknown>>();

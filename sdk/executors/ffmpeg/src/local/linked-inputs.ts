@@ -29,8 +29,8 @@ export function holdsLinks(folder: string): boolean {
 }
 
 /**
- * Returns the command with its inputs below `links`. Lists and playlists need no change, because their entries are
- * relative.
+ * Returns the command with its input paths moved below the folder `links`. Concat lists and playlists need no change,
+ * because their entries are relative.
  */
 export function withLinkedInputs(model: CommandModel, links: string | undefined, version: string): CommandModel {
   if (links === undefined) return model;

@@ -16,7 +16,7 @@ export function renameInList(path: string, target: string, names: NewNames): str
   if (!list.ok || list.files.every(({ name }) => isPlain(name))) return undefined;
   const lines = text.split(/\r\n|\n|\r/);
   for (const { name, line } of list.files.filter(({ name }) => !isUrl(name))) {
-    // An entry with a protocol is not relative to the list.
+    // Resolve a `file:` entry against the working directory, because ffmpeg does not take it as relative to the list.
     const file = names.pathOf(name, name.startsWith('file:') ? names.cwd : dirname(path));
     const base = basename(file);
     const safe = isPlain(base) ? `${names.folder(dirname(file))}/${base}` : names.file(file, name);

@@ -49,7 +49,8 @@ export function localFiles(names: LocalNames, onDiskError?: (error: Error) => vo
     },
     names(folder) {
       try {
-        // Hide special files, because ffmpeg writes in its own folder, so a socket in the user's folder is harmless.
+        // Hide special files such as sockets from the validator. They are harmless, because ffmpeg writes in the job's
+        // work folder and not in the user's folder.
         return readdirSync(realPath(names, folder)).filter((name) => facts(join(folder, name)).kind !== 'other');
       } catch (error) {
         report(error, folder);

@@ -37,7 +37,9 @@ const PATTERN = /[%*?[\]{}]/;
 /** Matches the characters that FAT, exFAT and NTFS cannot store in a name. The work folder may be on such a disk. */
 const NOT_PORTABLE = /["<>|\\:]/;
 
-/** Collects the names that were given. Each method takes what the user typed and returns the name to use. */
+/**
+ * Gives files their safe names, and records them. Each method takes what the user typed and returns the name to use.
+ */
 export class NewNames implements LocalNames {
   readonly given: Record<string, string> = {};
   readonly typed = new Map<string, string>();
@@ -75,7 +77,9 @@ export class NewNames implements LocalNames {
     return isFile(path) || !PATTERN.test(basename(path)) ? this.file(path, typed) : this.inFolder(typed);
   }
 
-  /** Names a file to read through its folder, so that it keeps its base name and its neighbours. */
+  /**
+   * Names an input by giving its folder a safe name, so that the file keeps its base name and its neighbouring files.
+   */
   inFolder(typed: string): string {
     const path = this.pathOf(typed);
     return this.#below('in', dirname(path), basename(path), typed, !isFile(path));
@@ -88,7 +92,7 @@ export class NewNames implements LocalNames {
     if (typed === '' || typed === '/dev/null' || isUrl(typed) || pathProblem(typed) === undefined) return typed;
     const path = this.pathOf(typed);
     let folder = dirname(path);
-    // A muxer fills in the folders of a template such as v%v/index.m3u8.
+    // Go up past folders whose names the muxer fills in, as in the template v%v/index.m3u8.
     while (keepsName && folder.includes('%') && !pathExists(folder)) folder = dirname(folder);
     return this.#below('out', folder, path.slice(folder.length).replace(/^\//, ''), typed, keepsName);
   }

@@ -12,9 +12,15 @@ import { MemoryContentionError, type QueuePosition } from '../ops/memory-content
 import type { LocalJob } from './own-command.js';
 
 const WAITING: ProgressReport = { stage: 'waiting', detail: 'waiting for memory' };
-/** Each poll repeats the progress report, because a broker loses it in a restart. */
+/**
+ * The interval between checks for free memory. Each check repeats the progress report, because a broker loses that
+ * report when it restarts.
+ */
 const POLL_MS = 500;
-/** A job with a shorter time limit might time out behind a long encode, so it is never killed in place of one. */
+/**
+ * The minimum timeout of a job that may be killed instead of a larger job when memory runs out. With a shorter timeout,
+ * the job might time out while it waits for a long encode.
+ */
 const MIN_TIMEOUT_TO_WAIT_MS = 86_400_000;
 
 export class MemoryWait {
@@ -28,7 +34,10 @@ export class MemoryWait {
     return this.#position?.restartedAt();
   }
 
-  /** Whether the job may be killed instead of a larger one. Chunks qualify, because their last try waits for memory. */
+  /**
+   * Whether the job may be killed instead of a larger job when memory runs out. A chunk's job may be, because on its
+   * last try it waits for memory and starts over.
+   */
   get canWait(): boolean {
     return this.#hasSlot && (this.job.context.timeoutMs ?? 0) >= MIN_TIMEOUT_TO_WAIT_MS;
   }
@@ -55,7 +64,10 @@ export class MemoryWait {
     }
   }
 
-  /** Call this when the job gives up its slot. It leaves the queue, so that its own parts never wait behind it. */
+  /**
+   * Removes the job from the queue for memory, so that its own parts never wait behind it. Call this when the job gives
+   * up its slot.
+   */
   delegate(): void {
     this.#hasSlot = false;
     this.#position?.leave();

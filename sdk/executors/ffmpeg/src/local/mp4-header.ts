@@ -84,7 +84,7 @@ function boxContent(box: Box, path: string): Content {
 
 function leafContent({ type, body }: Box, path: string): Content {
   if (DATED.has(path)) return withoutDates(body);
-  // Version 1 has times of 64 bits before the language.
+  // The language is at byte 32 in version 1 of `mdhd`, whose times have 64 bits, and otherwise at byte 20.
   if (path === `${MEDIA}/mdhd`) return withoutDates(without(body, body[0] === 1 ? 32 : 20, LANGUAGE_BYTES));
   if (path === `${CODECS}/${type}`) return withoutBitRateBox(body);
   const before = type === 'esds' ? BEFORE_DESCRIPTOR_RATES.exec(body.toString('latin1')) : null;

@@ -15,7 +15,8 @@ import { isFile } from './local-names.js';
 import { formatOf, isGraphScript, type Namer, renameOutput, renameValue } from './names.js';
 
 /**
- * Adds the command's files to `disks`. It waits for `cwd` only once, because new names are looked up there.
+ * Adds the command's files to `disks`, and waits until their disks respond. It also waits once for the disk of `cwd`,
+ * because the safe names for the files are looked up there.
  * @throws TaskError when the job is stopped
  */
 export async function waitForNamedPaths(

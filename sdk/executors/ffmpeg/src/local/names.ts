@@ -36,7 +36,10 @@ interface Renaming {
   readonly columns: readonly number[];
 }
 
-/** Renames what must be renamed. An argv that the validator cannot read stays as it is, and is refused there. */
+/**
+ * Gives a safe name to each file of the argv that needs one. An argv that does not parse stays as it is, and the
+ * validator refuses it later.
+ */
 export function renameFiles(typedArgv: readonly string[], cwd: string, scratch: string, version: string): RenamedArgv {
   const argv = [...typedArgv];
   const split = splitFfmpeg(argv, true);
@@ -60,7 +63,7 @@ export function withTypedNames(text: string, { typed }: Pick<RenamedArgv, 'typed
   return names.reduce((shown, [name, word]) => shown.replaceAll(name, () => word), text);
 }
 
-/** Renames the files in an option's value, except a script. Only `names` may touch a disk. */
+/** Renames the files in an option's value, except a filter script. It accesses no disk, unless `names` does. */
 export function renameValue(
   { name, rule }: GivenOption,
   value: string,
@@ -114,7 +117,7 @@ function renameInput(file: GivenFile, { names, scratch, columns }: Renaming): st
   return namesOthers ? names.inFolder(name) : names.input(name);
 }
 
-/** Renames the files of one output. Only `names` may touch a disk. */
+/** Renames the files of one output. It accesses no disk, unless `names` does. */
 export function renameOutput(file: GivenFile, names: Namer): string {
   const format = formatOf(file);
   // The null muxer opens nothing, whatever the name: /dev/null, NUL.
@@ -125,7 +128,7 @@ export function renameOutput(file: GivenFile, names: Namer): string {
   }
   const choice = outputKind(format, extensionOf(file.name));
   const isPlaylist = choice.ok && choice.kind !== 'file' && choice.kind !== 'image';
-  // Only images are numbered. In any other name a percent sign is text.
+  // Treat a percent sign as a numbering field only in the name of an image. In any other name it is plain text.
   const isImage = (choice.ok && choice.kind === 'image') || PICTURE.test(extensionOf(file.name));
   return names.output(file.name, isPlaylist || (isImage && /%\d{0,3}[dYHMSs]/.test(file.name)));
 }

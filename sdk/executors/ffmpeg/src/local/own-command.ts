@@ -62,7 +62,7 @@ interface Launch {
   start(sinks: Sinks): Promise<ProgramEnd>;
 }
 
-/** The program has no time limit of its own. The broker's limit applies, which pauses while the job is suspended. */
+/** ffmpeg gets no time limit from the executor. The broker's limit applies, and pauses while the job is suspended. */
 const NO_LIMIT = 0;
 const PROGRESS = `pipe:${PROGRESS_FD}`;
 /** Maps /dev/stdin and the like to descriptors, because the streams are sockets, which cannot be opened by path. */
@@ -94,7 +94,7 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
   const model = withLinkedInputs(verdict.model, links, version);
   const variables = variablesOf(job);
   const reads = await userReads(order.variables ?? {}, ffmpeg, verdict);
-  // Expose the folder of the links, because ffmpeg lists it for a glob pattern.
+  // Expose the folder that holds the links to the inputs, because ffmpeg lists it for a glob pattern.
   if (links !== undefined) reads.push(links);
   const execute = executeChecked({
     files: model.files,
@@ -159,7 +159,10 @@ export function runAsTyped(job: LocalJob): Promise<CommandEnd> {
   return attend(job, { meter: followFfmpeg(order.argv, undefined, run), start });
 }
 
-/** Returns the variables to lay over the executor's. A wrapper's variables override the user's, as in a shell. */
+/**
+ * Returns the environment variables that override the executor's. As in a shell, those of a wrapper script override the
+ * user's.
+ */
 function variablesOf({ order, services: { programs } }: LocalJob): Readonly<Record<string, string | undefined>> {
   return { ...userVariables(order.variables, programs.ffmpeg), ...programs.wrappers?.ffmpeg?.variables };
 }
@@ -190,9 +193,9 @@ async function attend({ order, stateDir, context, services }: LocalJob, launch: 
       },
     });
     if (!hasProgress) await throwIfStoppedEarly(order.argv, context.signal);
-    // To ffmpeg, a killed `reelhost run` looks like the end of the input.
+    // Fail if the `reelhost run` that fed standard input has died, because ffmpeg takes that for the end of the input.
     if (pipes?.stdin !== undefined && hasProcessEnded(pipes.pid, pipes.mark)) throw streamLost();
-    // Flush these files, because the result points to them, and a chunked encode checks a finished part by its log.
+    // Flush the saved output, because the job's result points to it, and a chunked encode checks each part's log.
     await Promise.all([log.spool.flush(), unread.flush()]);
     const isLong = log.spool.bytes > STDERR_TAIL_BYTES;
     const pointer = isLong ? `[earlier lines are in ${log.spool.path}, unless "reelhost run" showed them]\n` : '';

@@ -32,7 +32,10 @@ export function createAs(path: string, { umask }: Creator): string | undefined {
   });
 }
 
-/** The permissions of a file from {@link createAs}. After `newgrp` the user's group is not the executor's. */
+/**
+ * Returns the permissions that a file from {@link createAs} would have if the user had created it. The group can differ
+ * from the file's own, because after `newgrp` the user's group is not the executor's.
+ */
 export function permissionsOfNew(path: string, { gid }: Creator): Permissions {
   const seen = statSync(path);
   const inherits = process.platform !== 'linux' || (statSync(dirname(path)).mode & SETGID) !== 0;

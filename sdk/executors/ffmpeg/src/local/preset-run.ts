@@ -79,7 +79,7 @@ export interface PresetEnd {
  * Matches HLS and DASH outputs. They are not probed, because they name other files, which ffprobe may not follow here.
  */
 const PLAYLIST = /\.(?:m3u8|mpd)$/i;
-/** The broker's time limit applies instead. */
+/** A preset's programs get no time limit from the executor, because the broker's time limit applies. */
 const NO_LIMIT = 0;
 const PROBE_TIMEOUT_SEC = 300;
 /** How much of a program's output is read. */
@@ -136,7 +136,7 @@ export function presetFailure(error: MediaError, stderrTail: string): TaskError 
   return new TaskError(error.code, `${error.message}${advice}`, { details, cause: error });
 }
 
-/** Plans with the real paths, so that the printed commands run anywhere. */
+/** Reports a dry run. It plans with the files' real paths, so that the printed commands also run outside the job. */
 async function dryRun(request: PlanRequest, job: PresetJob): Promise<PresetEnd> {
   const paths = { input: request.input, output: request.output };
   const planned = planPreset(request);
@@ -169,7 +169,7 @@ async function encodeAll({ before, argv, expected }: Plan, job: PresetJob): Prom
   return end;
 }
 
-/** Runs a command that does not count as progress. */
+/** Runs a preparatory ffmpeg command, whose progress is not reported as the job's progress. */
 function prepare(argv: readonly string[], job: PresetJob): Promise<Encoded> {
   return encode(argv, 0, { ...job, run: { ...job.run, progress: onlyHolds(job.run.progress) } });
 }
@@ -267,7 +267,7 @@ async function allow(
 ): Promise<CommandModel> {
   const { version } = job.run.services.programs;
   const verdict = await judgeArgv({ tool, argv, session, version }, job.run.signal);
-  // Only the user's files are linked, not those of the work folder.
+  // Use the folder of input links only for a command on the user's files. Files in the work folder have no links.
   const links = session === job.names ? job.links : undefined;
   if (verdict.verdict === 'allow') return withLinkedInputs(verdict.model, links, version);
   job.checkInput();

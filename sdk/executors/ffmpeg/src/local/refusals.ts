@@ -101,7 +101,8 @@ export function refuseReplacedInputs(outputs: readonly string[], verdict: ArgvAl
   const guarded = guardedOutputs(verdict.model, names);
   const replaced = new Map<string, string[]>();
   for (const output of outputs.filter((path) => pathExists(path))) {
-    // Delivery follows only a link that the user named, and leaves other hard links as they are.
+    // Find the path that the delivery will replace. The delivery follows a symbolic link only if the user named it as
+    // an output, and leaves a file's other hard links as they are.
     const path = guarded.includes(output) ? realpathSync(output) : join(folderOf(output), basename(output));
     const key = foldedPath(basename(path));
     replaced.set(key, [...(replaced.get(key) ?? []), path]);
@@ -128,7 +129,7 @@ export function refuseReplacedInputs(outputs: readonly string[], verdict: ArgvAl
   }
 }
 
-/** The names of the folders from which one sequence is read, and to which another is written. */
+/** Returns the folders in which the command both reads an image sequence and writes one. */
 function rewrittenFolders({ files }: CommandModel, names: LocalNames): string[] {
   const written = files
     .filter(({ role, kind, name }) => role === 'output' && kind === 'image' && name.includes('%'))

@@ -19,7 +19,7 @@ const MAX_HEADER_BYTES = 65_536;
 export async function findSegments(folder: string, made: readonly string[]): Promise<ReadonlySet<string>> {
   const segments = new Set<string>();
   for (const playlist of made.length > 1 ? made : []) {
-    // A long image sequence must not block the executor.
+    // Yield to the event loop, so that checking a long image sequence does not block the executor.
     await nextTurn();
     if (!isPlaylist(join(folder, playlist))) continue;
     const isNamed = namesIn(await readFile(join(folder, playlist), 'utf8'));
@@ -44,7 +44,10 @@ function namesIn(playlist: string): (name: string) => boolean {
   };
 }
 
-/** Ends a line at each delimiter of an attribute or element, and drops the escapes of XML and of concat lists. */
+/**
+ * Puts each name in a playlist at the end of a line, by turning the delimiters of attributes and elements into line
+ * breaks. It also removes the escapes of XML and of concat lists.
+ */
 function unquoted(text: string): string {
   return text.replace(/["<>]|&(?:quot|lt|gt);/g, '\n').replace(/&(?:amp|apos);|[&'\\]/g, '');
 }
@@ -58,7 +61,10 @@ export function needsFreeName({ isSegment, replaces }: FinishedFile): boolean {
   return isSegment === true && !replaces;
 }
 
-/** @throws TaskError output_exists if the file's playlist would play other bytes in its place */
+/**
+ * Refuses a segment whose name is taken by a file that plays differently and may not be replaced.
+ * @throws TaskError output_exists
+ */
 export async function refuseTakenSegment(file: FinishedFile): Promise<void> {
   if (!needsFreeName(file) || !pathExists(file.to) || (await playsAlike(file))) return;
   // The advice must not suggest -y, which would overwrite another video's segments.

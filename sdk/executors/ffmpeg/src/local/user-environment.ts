@@ -7,12 +7,15 @@ import type { ArgvAllowance } from '../core/argv/check.js';
 type Variables = Readonly<Record<string, string | undefined>>;
 
 const TEXT_FILTERS: ReadonlySet<string> = new Set(['drawtext', 'subtitles', 'ass', 'showcqt']);
-/** The decoder libaribcaption draws text with this option. */
+/** The option with which the caption decoder libaribcaption can draw text, and so needs fonts. */
 const CAPTION_OPTION = 'sub_type';
 const FONTCONFIG_TIMEOUT_MS = 30_000;
 const MAX_FONT_LIST_BYTES = 16 * 1024 * 1024;
 
-/** The user's variables, to lay over the executor's. On a host without fontconfig the bundled fonts stay. */
+/**
+ * Returns the user's environment variables, which override the executor's. On a host without fontconfig, ffmpeg keeps
+ * using the bundled fonts.
+ */
 export function userVariables(own: Variables | undefined, ffmpeg: string): Variables {
   if (own === undefined) return {};
   const hasFonts = prefixesOf(ffmpeg).some((prefix) => existsSync(join(prefix, 'etc/fonts/fonts.conf')));
@@ -39,7 +42,7 @@ export async function userReads(own: Variables, ffmpeg: string, verdict: ArgvAll
   const zones = ['/etc/localtime', '/usr/share/zoneinfo', own['TZDIR'], own['TZ']?.replace(/^:/, '')];
   const fonts = drawsText(verdict) ? await fontPaths(own, ffmpeg) : [];
   const found = [...zones, ...fonts].filter((path): path is string => isAbsolute(path ?? '') && existsSync(path ?? ''));
-  // Fonts and configuration are often links into a package store or a dotfiles repository.
+  // Expose link targets too, because fonts and configuration often link into a package store or a dotfiles repository.
   const paths = new Set(found.flatMap((path) => [path, realpathSync(path)]));
   const isCovered = (path: string): boolean => path !== '/' && (paths.has(dirname(path)) || isCovered(dirname(path)));
   return [...paths].filter((path) => !isCovered(path));

@@ -39,7 +39,7 @@ export function prepareFolder(
     mkdirSync(folder, { mode: 0o700 });
     for (const name of verdict.outputs) {
       const parts = parentOf(name).split('/');
-      // A muxer makes the folders of a template itself.
+      // Do not create folders whose names contain a field such as `%v`, because the muxer creates those itself.
       const isTemplate = (part: string): boolean => /%\d{0,3}[A-Za-z]/.test(part);
       const end = pathExists(realPath(names, parentOf(name))) ? -1 : parts.findIndex(isTemplate);
       mkdirSync(join(folder, ...(end < 0 ? parts : parts.slice(0, end))), { recursive: true });
@@ -73,7 +73,7 @@ export interface WorkFolder {
 export async function placeInputs(work: WorkFolder, sandbox: Sandbox, scratch: string): Promise<string | undefined> {
   const { folder, verdict, names, shown } = work;
   const links = sandbox.showsFiles || holdsLinks(folder) ? undefined : join(scratch, 'inputs');
-  // Pass 3 rewrites the logs that it reads.
+  // Copy the earlier pass's logs for `-pass 3` instead of exposing them read-only, because that pass rewrites them.
   const copied = [...passLogs('3', verdict, names), ...(links === undefined ? [] : unnamedInputs(verdict, names))];
   for (const name of new Set(copied)) await copyContent(realPath(names, name), join(folder, name));
   if (!sandbox.showsFiles) linkFiles(links ?? folder, shown);
@@ -94,11 +94,14 @@ export function linkFiles(folder: string, files: readonly ShownFile[]): void {
   }
 }
 
-/** The files that the command reads, or their folder if they are many and it does not hold the host's state. */
+/**
+ * Returns the files that the command reads. A folder with many of them is returned in their place, unless it holds the
+ * host's state directory.
+ */
 function inputsOf({ inputs, outputs }: ArgvAllowance, names: LocalNames, stateDir: string | undefined): string[] {
   const counts = new Map<string, number>();
   for (const name of inputs) counts.set(parentOf(name), (counts.get(parentOf(name)) ?? 0) + 1);
-  // A link or a renamed file must be exposed separately, because ffmpeg would not find it in its exposed folder.
+  // A link or a renamed file must be exposed by itself, because ffmpeg would not find it if only its folder were.
   const isApart = (name: string): boolean =>
     Object.hasOwn(names.given, name) || lstatSync(realPath(names, name)).isSymbolicLink();
   const apart = [...outputs, ...inputs.filter(isApart)].map(foldedPath);
@@ -113,8 +116,8 @@ function inputsOf({ inputs, outputs }: ArgvAllowance, names: LocalNames, stateDi
 }
 
 /**
- * Returns the logs of an earlier pass, if the command runs the pass `pass`. The validator lists their prefixes as
- * outputs.
+ * Returns the log files of an earlier encoding pass, if the command runs the pass with the number `pass`. They are
+ * found through `outputs`, where the validator lists the prefixes of their names.
  */
 function passLogs(pass: string, { outputs, model }: ArgvAllowance, names: LocalNames): string[] {
   const options = model.files.flatMap((file) => file.options);
@@ -135,11 +138,15 @@ function passLogs(pass: string, { outputs, model }: ArgvAllowance, names: LocalN
   return [...named.filter((name) => pathExists(realPath(names, name))), ...derived];
 }
 
-/** The regular files that ffmpeg has written. The sandbox leaves an empty file for each file that it mounts. */
+/**
+ * Returns the regular files that ffmpeg has written. It omits the empty file that the sandbox leaves in the work folder
+ * for each mounted input.
+ */
 export async function madeFiles(folder: string, shown: readonly ShownFile[]): Promise<string[]> {
   const inputs = new Set(shown.map(({ name }) => name));
   const isShown = (name: string): boolean => name !== '' && (inputs.has(name) || isShown(parentOf(name)));
-  // A disk that ignores case lists the input dcim/a.mp4 as DCIM/a.mp4, if an output has created that folder.
+  // Recognise an input in any letter case. A disk that ignores case lists the input dcim/a.mp4 as DCIM/a.mp4 if an
+  // output has created the folder DCIM.
   const spellings = new Map([...inputs].map((name) => [foldedPath(name), join(folder, name)]));
   const made: string[] = [];
   await walkTree(folder, { entries: Number.POSITIVE_INFINITY, depth: 64 }, ({ path, stats }) => {

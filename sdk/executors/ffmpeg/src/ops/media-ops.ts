@@ -32,13 +32,13 @@ import { removeUnfinished } from './unfinished-outputs.js';
 /** How many bytes from the end of the log the result of `ffprobe` or of a local job carries. */
 export const STDERR_TAIL_BYTES = 64 * 1024;
 /**
- * The size of the log tail for the op `ffmpeg`. It is larger, because engines read cuts and pauses from the log, and
- * would not notice a lost beginning.
+ * How many bytes from the end of the log the result of the op `ffmpeg` carries. The limit is high, because engine
+ * clients read scene cuts and pauses from the log, and would not notice that its beginning is missing.
  */
 const ANALYSIS_TAIL_BYTES = 1024 * 1024;
 /**
- * The limit for the log tail as JSON, where a control character takes six bytes. Half a message leaves space for other
- * JSON encoders.
+ * The size limit of the log tail as JSON, where a control character takes six bytes. It is half of a message's limit,
+ * which leaves a margin for JSON encoders that escape more characters.
  */
 const TAIL_JSON_BYTES = MAX_INLINE_BYTES / 2;
 /** The minimum interval between progress reports. */
@@ -83,7 +83,8 @@ export const ffmpeg: Op<MediaServices> = async (args, run) => {
     throw error;
   });
   if (taken !== undefined && outcome.exitCode === 0) {
-    // ffmpeg 9 exits with 0 where older versions exit with 1, and the old file would pass as the result.
+    // Report exit code 1, as older releases do when they refuse to replace an output. ffmpeg 9 exits with 0, so the old
+    // file would pass as the result.
     const refusal = `${log.end(1)}reelhost: ${taken} exists already; add -y to replace it\n`;
     return { exitCode: 1, stderrTail: fitJson(refusal, TAIL_JSON_BYTES, 'end'), durationMs: outcome.durationMs };
   }
@@ -91,7 +92,8 @@ export const ffmpeg: Op<MediaServices> = async (args, run) => {
   // Report the problem in the log and not as an error, because an engine may react to the exit code with a CPU encoder.
   const note = problem === undefined ? '' : `reelhost: ${withoutFolders(problem)}\n`;
   const stderrTail = fitJson(log.end(outcome.exitCode) + note, TAIL_JSON_BYTES, 'end');
-  // Before 6.1, ffmpeg can exit with 0 after it failed to write the end of a file. With `-v quiet` it names no cause.
+  // Suspect a full disk after any failure, because with `-v quiet` ffmpeg names no cause. Check the log even after exit
+  // code 0, which ffmpeg before 6.1 can return although it failed to write the end of a file.
   const isSuspect = outcome.exitCode !== 0 || isDiskFull(outcome.exitCode, stderrTail);
   if (isSuspect && (await refusesWrites(run.sessionDir))) {
     throw new TaskError('disk_full', 'ffmpeg cannot write: the disk is full, read-only or failing', {
@@ -189,7 +191,7 @@ async function validate(tool: 'ffmpeg' | 'ffprobe', argv: string[], run: OpRun<M
   const pins = await listPins(run.sessionDir, run.services.sessionMaxFiles);
   const verdict = await judgeArgv({ tool, argv, session: run.sessionDir, version, pins }, run.signal);
   if (verdict.verdict === 'allow') {
-    // The sandbox may have changed since the op began.
+    // Check the sandbox at this point, because the executor may have switched to another one since the op began.
     const copied = run.services.sandbox.protectsPins ? verdict.pinnedOutputs : [...pins.keys()];
     await unpin(run, copied);
     return { ...verdict, pinFolder: copied.length < pins.size ? pinFolderOf(run.sessionDir) : undefined };
@@ -214,10 +216,10 @@ export async function execute(
   { onStdout, onStderr, onStarted, stdio }: Pick<ProgramRequest, 'onStdout' | 'onStderr' | 'onStarted' | 'stdio'>,
   { variables, ...shown }: Shown = {},
 ): Promise<ProgramEnd> {
-  // Only bubblewrap cannot start without the font folder.
+  // Wait for the font folder under bubblewrap, the only sandbox that cannot start without it.
   if (op.services.sandbox.name === 'bubblewrap') await waitForFonts(op.signal);
-  // The temporary folder may have been cleaned since the job's last program. A fault is ignored here, because it is
-  // reported below if the program fails.
+  // Restore the temporary files, which the system may have removed since the job's last program. Ignore a fault here,
+  // because it is reported below if the program fails.
   await op.services.prepare?.();
   const { sandbox, programs, environment, programLost, findFault } = op.services;
   const inner = programs[name];
@@ -249,8 +251,8 @@ export async function execute(
     throw error;
   }
   if (end.exitCode === 0) return end;
-  // A sandbox that cannot start exits with the same codes as ffmpeg. Only a trial without the job's input may withdraw
-  // the tasks, because that input can shape the log.
+  // Test whether the sandbox can start, because its failure has the same exit codes as ffmpeg's. The test runs without
+  // the job's input, which could forge log lines and so make the executor withdraw its tasks.
   const fault = await findFault?.();
   if (fault !== undefined) throw faultError(fault);
   const [firstLine = ''] = Buffer.from(logStart.bytes()).toString('utf8').split('\n');

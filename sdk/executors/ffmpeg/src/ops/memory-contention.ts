@@ -101,7 +101,8 @@ export class MemoryContention {
     this.#running += 1;
     return {
       onMeasured: (ownBytes, othersBytes) => {
-        // Ignore a measurement after the program's death, because it no longer shows the usage at the kill.
+        // Ignore a measurement taken after the program has died, because the other programs' usage at its death is
+        // wanted.
         if (ownBytes > 0) lastOthersBytes = othersBytes;
         this.#recordUsage(ownBytes + othersBytes);
       },

@@ -14,7 +14,10 @@ export interface MediaOwnServices extends Pick<Services, 'canPin'> {
   /** What this ffmpeg supports. A list is empty if ffmpeg did not answer. */
   capabilities: Capabilities;
   sandbox: Sandbox;
-  /** The blocker, as a sentence, if a wrapper script or a shim cannot start in the sandbox. */
+  /**
+   * A sentence that says why a wrapper script or a shim cannot start in the sandbox. Undefined if there is no such
+   * problem.
+   */
   wrapperObstacle?: string | undefined;
   /** The whole environment of a child. */
   environment: Readonly<Record<string, string>>;

@@ -1,4 +1,4 @@
-/** Suggests the commands that install a usable ffmpeg or sandbox. Tests set `root`, which precedes every path. */
+/** Suggests the commands that install a usable ffmpeg or sandbox. Tests pass a folder as `root`, in place of `/`. */
 import { familyOf, INSTALLERS } from '@reelhost/session-ops/internal';
 
 export { sandboxAdvice } from '@reelhost/session-ops/internal';

@@ -29,7 +29,10 @@ export interface Capabilities {
 const TRIAL_TIMEOUT_MS = 4_000;
 /** The time for all hardware trials together. No trial starts after it. */
 const TRIALS_BUDGET_MS = 12_000;
-/** Selects the first of four frames. In ffmpeg 8.0, `aselect` passes them all, so a cut keeps its whole audio. */
+/**
+ * A trial in which `aselect` must pass only the first of four frames. In ffmpeg 8.0 it passes all four, so an edit
+ * would keep the audio that it should cut out.
+ */
 const ASELECT_TRIAL = '-v error -f lavfi -i sine=d=4:r=8000:samples_per_frame=8000 -af aselect=not(n) -f framecrc -';
 
 /** How to run a probe. It runs in the sandbox of the ops, so that nothing is advertised that would not work there. */
@@ -37,7 +40,10 @@ export interface CapabilityQuestion {
   ffmpeg: string;
   sandbox: Sandbox;
   environment: Readonly<Record<string, string>>;
-  /** The variables that a local job gets from its user's shell. As in the job, they override those of the device. */
+  /**
+   * The environment variables that a local job gets from its user's shell. As in the job, they override the variables
+   * that reelhost sets for the GPU's driver.
+   */
   userVariables?: Readonly<Record<string, string>> | undefined;
   /** An empty folder that stands for a session. */
   folder: string;

@@ -1,6 +1,6 @@
 /**
- * Chooses the device nodes and files that a GPU encoder's driver needs, and nothing else. Tests set `root`, which
- * precedes every path, to use their own nodes.
+ * Chooses the device nodes and files that a GPU encoder's driver needs, and nothing else. To use their own nodes, tests
+ * pass a folder as `root`, in place of `/`.
  */
 import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ const RENDER = /^renderD\d+$/;
 
 const INTEL = '0x8086';
 const AMD = '0x1002';
-/** PCI vendors that an interface serves. NVIDIA's own driver has no VAAPI. */
+/** The PCI vendors whose GPUs each encoding interface supports. NVIDIA's own driver has no VAAPI. */
 const VENDORS: Readonly<Record<RenderKind, readonly string[]>> = { vaapi: [INTEL, AMD], qsv: [INTEL], amf: [AMD] };
 
 /** What the drivers read besides the system's libraries. */
@@ -34,9 +34,12 @@ const READS: Readonly<Record<Exclude<GpuKind, 'videotoolbox'>, readonly string[]
   qsv: ['/usr/share/libdrm', '/usr/share/mfx', '/opt/intel/mediasdk'],
   amf: ['/usr/share/libdrm', '/usr/share/vulkan', '/etc/vulkan', '/opt/amdgpu', '/opt/amdgpu-pro'],
 };
-/** NixOS links its drivers here from the store. */
+/** The folder in which NixOS has links to the GPU drivers in the Nix store. */
 const NIX_DRIVERS = '/run/opengl-driver';
-/** Without these, an older libva does not find the driver of WSL 2, and a newer Mesa takes its software renderer. */
+/**
+ * The environment variables that select WSL 2's GPU driver. Without them, an older libva does not find that driver, and
+ * a newer Mesa uses its software renderer.
+ */
 const WSL_VARIABLES = { LIBVA_DRIVER_NAME: 'd3d12', GALLIUM_DRIVER: 'd3d12' };
 
 /**
@@ -70,7 +73,7 @@ function renderDevices(kind: RenderKind, chosen: string | undefined, root: strin
   if (name === undefined) return undefined;
   const drmPath = tryRealPath(join(root, '/sys/class/drm', name));
   const device = tryRealPath(join(root, '/sys/class/drm', name, 'device'));
-  // libdrm finds the GPU of a node by the first link, and Intel's runtime finds its GPUs by the second.
+  // libdrm finds a node's GPU through the link in /sys/dev/char, and Intel's runtime through that in /sys/class/drm.
   const paths = [`/sys/dev/char/${fact(name, 'dev')}`, `/sys/class/drm/${name}`];
   const shown: ShownDevices = {
     nodes: [join(root, '/dev/dri', name)],

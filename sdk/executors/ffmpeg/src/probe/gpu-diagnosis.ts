@@ -33,7 +33,7 @@ export function blockedText(encoders: string, sandbox: SandboxName, reason: stri
   return `the sandbox (${sandbox}) blocks ${encoders}: a test frame encodes without it, but fails in it with "${reason}"`;
 }
 
-/** Returns the owner's options when the sandbox blocks an encoder. */
+/** Returns advice on what the owner can do when the sandbox blocks an encoder. */
 export function blockedAdvice(sandbox: SandboxName): string {
   const other = sandbox === 'landlock' ? 'try bubblewrap, ' : '';
   return `${other}use a CPU encoder such as libx264, or run commands and media that you trust with "reelhost run --unchecked"`;

@@ -46,7 +46,10 @@ export class ProbeMemory {
       .digest('hex');
   }
 
-  /** Returns the cached answer to a question about these programs, or calls `ask`. `undefined` means a failure. */
+  /**
+   * Returns the cached result of a probe of these programs, or runs the probe by calling `ask`. The result `undefined`
+   * means that the probe failed.
+   */
   async recall<T>(
     question: string,
     programs: readonly string[],
@@ -68,7 +71,7 @@ export class ProbeMemory {
     try {
       writeWhole(this.#file, JSON.stringify({ ...Object.fromEntries(current), ...this.#answers }), { flush: false });
     } catch {
-      // The disk may be full. The next start then probes again.
+      // Ignore a failed write, as on a full disk. The executor's next start then probes again.
     }
   }
 }
@@ -101,7 +104,7 @@ function identityOf(path: string): string {
   return seen === undefined ? '' : [path, seen.dev, seen.ino, seen.size, seen.mtimeNs, seen.ctimeNs].join(':');
 }
 
-/** Identifies this build, because another release may run or evaluate its probes differently. */
+/** Identifies this build of reelhost, because another release may run or evaluate its probes differently. */
 function ownBuild(): string {
   return identityOf(fileURLToPath(import.meta.url));
 }

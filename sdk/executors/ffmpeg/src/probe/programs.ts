@@ -18,14 +18,14 @@ import { isScript, type Launch, shimVariables, type Tool, unwrap } from './wrapp
 
 /** The oldest release that is accepted when it is merely found on PATH. */
 export const OLDEST = { major: 4, minor: 4 };
-/** A program that has not printed its version by then is not usable. */
+/** The default time limit of a probe. A program that takes longer to print its version counts as unusable. */
 export const PROBE_TIMEOUT_MS = 10_000;
 const PROBE_ENVIRONMENT = { PATH: '/usr/bin:/bin', LANG: 'C.UTF-8' };
 const PROBE_OUTPUT_BYTES = 1 << 20;
 /** How much of a probe's log is kept. The start of the log names the cause, and later lines are its effects. */
 const PROBE_LOG_BYTES = 400;
 
-/** A matching pair; paths are absolute. `version` is what `ffmpeg -version` calls itself. */
+/** The ffmpeg and ffprobe that jobs run, as absolute paths. `version` is the one that `ffmpeg -version` prints. */
 export interface Programs {
   ffmpeg: string;
   ffprobe: string;
@@ -37,7 +37,7 @@ export interface Programs {
   wrappers?: Partial<Record<Tool, Wrapper | undefined>>;
 }
 
-/** A wrapper script or a shim. `program` is the real program behind it, unless there is a blocker (`obstacle`). */
+/** A wrapper script or a shim. `program` is the real program behind it, or the wrapper itself if `obstacle` is set. */
 export interface Wrapper extends Launch {
   readonly path: string;
   /** Why the wrapper cannot be bypassed, as a sentence. Jobs then start the wrapper itself. */
@@ -54,7 +54,7 @@ export interface ProgramSearch {
   ffmpeg?: string | undefined;
   ffprobe?: string | undefined;
   variables: Readonly<Record<string, string | undefined>>;
-  /** Gives each probe its marker. */
+  /** Returns a new marker, by which the processes of one probe are recognised. */
   nextMarker(): string;
   memory?: ProbeMemory;
   /** The sandbox mode. With `off` there is no reason to bypass a wrapper. */
@@ -96,7 +96,10 @@ export interface ProbeOptions {
 /** The result of a probe. `stopped` means that the program hung or printed too much. */
 export type ProbeAnswer = { kind: 'printed'; output: string } | { kind: 'failed' | 'stopped'; reason: string };
 
-/** The output of a probe on which the sandbox depends; undefined when the program hangs, floods or fails. */
+/**
+ * Runs a probe on which the sandbox depends, and returns its output. Undefined if the program hangs, prints too much or
+ * fails.
+ */
 export async function probeOutput(
   program: string,
   argv: readonly string[],
@@ -151,7 +154,7 @@ async function locate(
     if (problem !== undefined) throw new ProgramsMissing(`${name} is set to ${path}, but ${problem}`);
     return { path, named: true };
   }
-  // Snap names a package's further programs after the package.
+  // Try `ffmpeg.NAME` too, because Snap installs ffprobe as `ffmpeg.ffprobe`.
   const found = (await onPath(name, search)) ?? (await onPath(`ffmpeg.${name}`, search));
   if (found === undefined)
     throw new ProgramsMissing(`no ${name} on PATH and REELHOST_${name.toUpperCase()} is not set: ${installHint()}`);
@@ -201,8 +204,8 @@ async function identify(tool: Tool, found: string, search: ProgramSearch): Promi
   const path = isShim ? found : real;
   const own = shimVariables(search.variables);
   const through = async (launch: Launch, obstacle?: string): Promise<Identified> => {
-    // Allow more time for a bypassed wrapper. If that run timed out, jobs would start the wrapper, and lose the
-    // sandbox.
+    // Allow more time when probing the real program behind a wrapper. After a timeout, jobs would start the wrapper
+    // instead, and so run without the sandbox.
     const timeoutMs = obstacle === undefined ? SLOW_PROBE_TIMEOUT_MS : PROBE_TIMEOUT_MS;
     const banner = await versionBanner(tool, launch, search, timeoutMs);
     return { program: launch.program, banner, wrapper: { ...launch, path, ...(obstacle && { obstacle }) } };

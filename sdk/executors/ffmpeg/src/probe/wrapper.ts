@@ -49,7 +49,7 @@ const LIBRARY_FOLDER = /(?<!^\/var)\/lib(?:32|64)?(?:\/|$)|^\/(?:opt|snap|var\/l
 const CONSTANT = /(?:"[^"$`\\]*"|'[^']*'|[\p{L}\p{N}_@%+=:,./-])+/gu;
 const ASSIGNMENT = /^\w+=/;
 const SHELL = /^#!\s*\S*\/(?:env\s+)?(?:ba|da|z|k)?sh(?:\s+-[eu]+)?\s*$/;
-/** Commands that only start the next word. */
+/** Shell commands that do nothing but start the program that follows them. */
 const STARTERS = ['exec', 'command', 'env', '/usr/bin/env'];
 const MANAGERS = ['asdf', 'mise', 'snap'];
 const MANAGER_WORDS = ['exec', 'x', 'run', '--'];
@@ -73,7 +73,10 @@ export function shimVariables(variables: Readonly<Record<string, string | undefi
   return Object.fromEntries(entries.filter((entry): entry is [string, string] => entry[1] !== undefined));
 }
 
-/** The folders of libraries that a launch needs besides the system's. bubblewrap cannot mount onto a link such as /lib. */
+/**
+ * Returns the library folders that the sandbox must expose for a program. It omits the system's own, which are exposed
+ * already, because bubblewrap cannot mount onto a link such as /lib.
+ */
 export function libraryFolders({ variables }: Launch): string[] {
   const folders = variables[LIBRARY_PATH]?.split(':') ?? [];
   return folders.filter((folder) => !LIBRARY_FOLDERS.some((shown) => normalize(`${folder}/`).startsWith(`${shown}/`)));
@@ -98,14 +101,14 @@ export async function unwrap(
   for (const [name, value] of Object.entries(seen.variables)) {
     if (value === env[name] || name === MARKER_VARIABLE || BOOKKEEPING.test(name)) continue;
     if (name === LIBRARY_PATH) {
-      // An empty or relative entry would load libraries from the job's own folder.
+      // Drop empty and relative entries, because they would load libraries from the job's own folder.
       const folders = value.split(':').filter((folder) => isAbsolute(folder));
       const other = folders.find((folder) => !LIBRARY_FOLDER.test(normalize(folder)));
       if (other !== undefined) return `loads libraries from ${other}, which is no "lib" folder`;
       if (folders.length > 0) variables[name] = folders.join(':');
       continue;
     }
-    // The other variables of a snap describe its own container, which our sandbox replaces.
+    // Drop a snap's other variables, because they describe its own container, which our sandbox replaces.
     if (program.startsWith('/snap/')) continue;
     if (value.includes('/')) return `sets ${name} to a path`;
     variables[name] = value;
@@ -186,7 +189,10 @@ async function trace(
   return seen;
 }
 
-/** The last process below `leader` that has these arguments. A wrapper that does not `exec` has them too. */
+/**
+ * Finds the innermost process with these arguments among `leader` and its descendants. There can be several, because a
+ * wrapper that does not `exec` has the same arguments as its child.
+ */
 function innermost(leader: number, argv: readonly string[]): Trace | undefined {
   const table = [...processTable()];
   const family = [leader];
@@ -201,7 +207,7 @@ function launchOf(pid: number, own: readonly string[]): Launch | undefined {
     const read = (name: string): string[] => readFileSync(`/proc/${pid}/${name}`, 'utf8').split('\0').slice(0, -1);
     const words = read('cmdline');
     const program = readlinkSync(`/proc/${pid}/exe`);
-    // In a container the same path may be another program.
+    // Compare the program's inode too, because for a process in a container the same path may be another program.
     if (words.slice(-own.length).join('\0') !== own.join('\0') || !isSameInode(program, `/proc/${pid}/exe`))
       return undefined;
     const pairs = read('environ').map((pair) => [pair.slice(0, pair.indexOf('=')), pair.slice(pair.indexOf('=') + 1)]);

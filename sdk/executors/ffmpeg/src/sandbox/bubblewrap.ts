@@ -45,17 +45,17 @@ export function bubblewrap(bwrap: string, readable: ReadableParts, options: Bubb
       const { program, argv, sessionDir, pinFolder, files = [], reads = [], devices } = command;
       const filter = socketFilter(process.arch, { devices });
       const shown = files.flatMap(({ name, path }) => ['--ro-bind', path, `${SESSION_MOUNT}/${name}`]);
-      // Mount the pinned sources beside the session, where its relative links lead.
+      // Mount the pinned sources beside the session directory, because the session's relative links point there.
       const pins = pinFolder === undefined ? [] : ['--ro-bind', pinFolder, `/${basename(pinFolder)}`];
       const session = ['--bind', sessionDir, SESSION_MOUNT, ...pins, ...shown, '--chdir', SESSION_MOUNT];
-      // The sandbox has a /proc of its own, which shows drivers too.
+      // Skip the driver's paths in /proc, because the sandbox mounts a /proc of its own that has them too.
       const drivers = devices?.reads.filter((path) => !path.startsWith('/proc/')) ?? [];
       const own = readOnly([...installationOf(program), ...reads, ...drivers]);
       const words = [...fixed, ...own, ...deviceMounts(devices), ...session];
       return {
         ...confined(bwrap, options, { words, filter }, [program, ...argv]),
-        // bubblewrap passes the environment on unchanged. It holds nothing inherited, and the marker must reach the
-        // child.
+        // Let bubblewrap pass the environment on unchanged. That is safe, because none of it is inherited from the
+        // executor, and the child needs the marker variable by which its processes are found.
         environment: { ...command.environment, HOME: '/tmp', TMPDIR: '/tmp' },
       };
     },
@@ -86,7 +86,7 @@ function readOnly(paths: readonly string[]): string[] {
     .flatMap((path) => ['--ro-bind', path, path]);
 }
 
-/** The program and what was installed with it. A package in /opt or /snap has a layout of its own. */
+/** Returns the paths of a program and of what was installed with it. A package in /opt or /snap has its own layout. */
 function installationOf(program: string): string[] {
   const bundle = /^\/(?:opt|snap)\/[^/]+/.exec(program)?.[0];
   return bundle === undefined ? [program, ...librariesOf(program)] : [bundle];

@@ -13,7 +13,10 @@ import { LIBRARY_FOLDERS, librariesOf, STORES, SYSTEM_DATA } from '@reelhost/ses
 import type { DriverCall, ReadableParts, Sandbox, SandboxCommand, ShownDevices, WrappedCommand } from './sandbox.js';
 import { type FilterOptions, socketFilter } from './seccomp.js';
 
-/** The rights of Linux 5.13. They are named, because plain `fs` asks for all that setpriv knows, and an older kernel refuses. */
+/**
+ * The Landlock rights that Linux 5.13 has. They are listed one by one, because plain `fs` requests all rights that
+ * setpriv knows, which an older kernel refuses.
+ */
 const FIRST_RIGHTS = [
   ...['execute', 'write-file', 'read-file', 'read-dir', 'remove-dir', 'remove-file'],
   ...['make-char', 'make-dir', 'make-reg', 'make-sock', 'make-fifo', 'make-block', 'make-sym'],
@@ -43,8 +46,8 @@ const CAP_SETPCAP = 8n;
 const CALL_SETS: readonly DriverCall[][] = [[], ['unix-listener'], ['intel-memory'], ['unix-listener', 'intel-memory']];
 
 /**
- * What closes the network: a filter in a file that the child cannot change, a namespace made by `unshare` (its absolute
- * path), or nothing.
+ * How a child is kept from the network: by a seccomp filter in a file that the child cannot change, by a network
+ * namespace (`unshare` is that program's absolute path), or not at all.
  */
 export type NetworkGuard =
   | { kind: 'filter'; filterFile(devices: ShownDevices | undefined): string }
@@ -52,8 +55,8 @@ export type NetworkGuard =
   | { kind: 'nothing' };
 
 /**
- * `setpriv` is the absolute path of a version that knows --landlock-access, and --seccomp-filter for a guard of that
- * kind. `laterRights` are those of {@link LATER_RIGHTS} that work on this host.
+ * Returns the Landlock sandbox. `setpriv` is the absolute path of a setpriv that supports --landlock-access, and also
+ * --seccomp-filter if `guard` is a filter. `laterRights` are those of {@link LATER_RIGHTS} that work on this host.
  */
 export function landlock(
   setpriv: string,
@@ -79,7 +82,7 @@ export function landlock(
   ];
   // Enter the namespace first, because afterwards Landlock's rules would restrict unshare too.
   const before = guard.kind === 'namespace' ? [guard.unshare, '--user', '--map-current-user', '--net', '--'] : [];
-  // Only the filter refuses chmod and setxattr.
+  // Pinned sources are safe only with the seccomp filter, because Landlock itself allows chmod and setxattr.
   const protectsPins = guard.kind === 'filter';
   return {
     name: 'landlock',

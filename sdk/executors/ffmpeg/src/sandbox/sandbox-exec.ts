@@ -75,7 +75,7 @@ export function seatbeltProfile(program: string, sessionDir: string, readable: r
     '(deny default)',
     '(allow process-fork)',
     `(allow process-exec (literal ${quoted(program)}))`,
-    // `deny default` does not cover these two.
+    // Deny `nvram*` and `process-info*` explicitly, because `deny default` does not cover them.
     '(deny nvram*)',
     '(deny process-info*)',
     '(allow process-info* (target self))',

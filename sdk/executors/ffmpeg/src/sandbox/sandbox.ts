@@ -4,7 +4,7 @@
  * The executor chooses one sandbox at its start, by a self-test (select.ts). `none` runs the program directly.
  */
 
-/** Which mechanism is in force; reported to operators and to the gateway as it is. */
+/** The name of a sandbox mechanism. Operators and the gateway see exactly these names. */
 export type SandboxName = 'bubblewrap' | 'landlock' | 'sandbox-exec' | 'none';
 
 /** A program as the op wants it run. Paths are absolute and resolved. */
@@ -35,7 +35,7 @@ export interface ShownDevices {
   /** Folders that the driver lists. Their other entries stay inaccessible. */
   readonly lists?: readonly string[];
   readonly calls?: readonly DriverCall[];
-  /** The caller adds these to the command's environment. */
+  /** Environment variables for the driver. The caller adds them to the command's environment. */
   readonly variables?: Readonly<Record<string, string>>;
 }
 
@@ -49,7 +49,7 @@ export type DriverCall = 'unix-listener' | 'intel-memory';
 export interface ShownFile {
   /** Its name in the session. */
   readonly name: string;
-  /** Absolute, without links. */
+  /** The absolute path on the host, with all symbolic links resolved. */
   readonly path: string;
 }
 

@@ -31,7 +31,7 @@ const INTEL_KEY = 0x4400_5658;
 const MAX_INTEL_SEGMENT_BYTES = 1024 * 1024;
 
 const ENOENT = 2;
-/** The answer to `connect`. CUDA looks for its optional MPS daemon, and carries on after this error. */
+/** The error that the filter returns for `connect`. CUDA looks for its optional MPS daemon, and carries on after it. */
 const NO_SUCH_PEER = ERRNO | ENOENT;
 
 /** How a filter differs from the default. */
@@ -42,15 +42,18 @@ export interface FilterOptions {
   readonly guardsTruncation?: boolean;
 }
 
-/** The calls that are allowed for each need of a driver. `socket` and `shmget` are then limited by their arguments. */
+/**
+ * The system calls that the filter allows for each `DriverCall`. It still checks the arguments of `socket` and
+ * `shmget`.
+ */
 const DRIVER_CALLS: Readonly<Record<DriverCall, readonly RefusedCall[]>> = {
   'unix-listener': ['socket', 'bind'],
   'intel-memory': ['shmget', 'shmat'],
 };
 
 /**
- * The bytes of the filter for `architecture` (Node's `process.arch`), little-endian as all of these are.
- * Undefined where the calls of the architecture are not known here.
+ * Returns the bytes of the filter for `architecture` (Node's `process.arch`), or undefined if its system call numbers
+ * are not known here. The bytes are little-endian, as all known architectures are.
  */
 export function socketFilter(architecture: string, options: FilterOptions = {}): Uint8Array | undefined {
   return callFilter(architecture, (known) => rulesOf(known, options));
@@ -61,7 +64,7 @@ function rulesOf(known: Architecture, options: FilterOptions): Instruction[] {
   const granted =
     devices === undefined ? [] : ['memfd_create', ...(devices.calls ?? []).flatMap((call) => DRIVER_CALLS[call])];
   const refused = Object.entries(known.numbers).flatMap(([name, number]) => (granted.includes(name) ? [] : [number]));
-  // The flags of openat2 lie behind a pointer, which a filter cannot follow.
+  // Refuse openat2 entirely, because its flags lie behind a pointer, which a seccomp filter cannot follow.
   if (options.guardsTruncation) refused.push(known.truncate, OPENAT2);
   const program = refusals(refused);
   program.push([JUMP_IF_EQUAL, 0, 1, known.connect], [RETURN, 0, 0, NO_SUCH_PEER]);
@@ -108,8 +111,8 @@ function intelSegmentOnly(shmget: number): Instruction[] {
 }
 
 /**
- * Refuses O_TRUNC in the access modes 0 (read) and 3 (neither). Linux honours it there, but Landlock requires no right
- * to write.
+ * Refuses O_TRUNC for a file that is opened read-only (access mode 0) or for neither reading nor writing (mode 3).
+ * Linux truncates the file even then, although Landlock has required no right to write.
  */
 function truncatingOpen([number, flagsArgument]: Architecture['opens'][number]): Instruction[] {
   return [

@@ -21,7 +21,7 @@ import { noSandbox, type Sandbox } from './sandbox.js';
 export const TIMED_OUT = `its self-test timed out after ${SLOW_PROBE_TIMEOUT_MS / 1_000} s`;
 const QUIETLY = ['-nostdin', '-v', 'error', '-y'];
 
-/** What the test works with. `scratch` is a private folder of this process. */
+/** The dependencies of the self-test. `scratch` is a private folder of this process. */
 export interface SelfTestParts {
   ffmpeg: string;
   environment: Readonly<Record<string, string>>;
@@ -81,7 +81,8 @@ export async function selfTest(sandbox: Sandbox, parts: SelfTestParts): Promise<
     if (hasTimedOut) return { holds: true, network: 'open', timedOut: true };
     await send(noSandbox, trap);
     if ((await trap.reached()).length > 0) return { holds: true, network: 'closed' };
-    // An ffmpeg built without network protocols reaches nothing in the control either, and so shows nothing.
+    // Report the network as open, because the test proved nothing: ffmpeg did not reach the listeners without the
+    // sandbox either, as happens if it was built without network protocols.
     return { holds: true, network: 'open', ...(hasTimedOut ? { timedOut: true } : {}) };
   } catch (error) {
     return fails((error as Error).message);

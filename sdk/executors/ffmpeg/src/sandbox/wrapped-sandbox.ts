@@ -31,11 +31,11 @@ export async function chooseSandbox(
     },
   };
   const sandbox = withAdditions(await selectSandbox(kept.length > 0 ? 'auto' : mode, tested), wrappers);
-  // A script does start in the sandbox if its shell is there, as in a Nix store.
+  // Try each remaining wrapper in the sandbox, because a script does start if its shell is there, as in a Nix store.
   for (const { program, obstacle } of kept) {
     if (sandbox.name !== 'none' && (await startsIn(sandbox, program, parts))) continue;
     const reason = `${obstacle}, and cannot run in a sandbox`;
-    // A wrapper of ffprobe alone does not take ffmpeg out of the sandbox.
+    // Give up the sandbox only if ffmpeg has a wrapper. If only ffprobe has one, ffmpeg stays in the sandbox.
     const chosen = programs.wrappers?.ffmpeg === undefined ? sandbox : withAdditions(noSandbox, wrappers);
     if (mode === 'required' && chosen.name === 'none')
       throw new SandboxMissing(`a sandbox is required, but ${reason}: ${WRAPPER_ADVICE}`);

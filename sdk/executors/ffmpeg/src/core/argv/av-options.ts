@@ -150,12 +150,12 @@ const TEXT_OPTIONS: Readonly<Record<string, TextUse>> = {
   cc_stream_map: 'token',
 };
 
-/** Values that narrow an option whose type alone would allow more. */
+/** The options that allow fewer values than their type does, each with a pattern and its description for messages. */
 const NARROWED: Readonly<Record<string, readonly [RegExp, string]>> = {
   safe: [/^[01]$/, '0 or 1'],
   pattern_type: [/^(sequence|none|glob)$/, 'sequence, none or glob'],
   strftime: [/^(0|false|no|off)$/i, '0 (names from the clock are not allowed)'],
-  // Names only: a number or "all" could include append_list.
+  // Allow flags only by name, because a number or "all" could include the refused flag append_list.
   hls_flags: [
     /^([-+]?(single_file|delete_segments|round_durations|discont_start|omit_endlist|split_by_time|program_date_time|temp_file|independent_segments|iframes_only|periodic_rekey)(?=[-+]|$))+$/,
     'the names of flags, without second_level_…, which builds file names that are not known beforehand, and without ' +
@@ -275,7 +275,10 @@ function isValueType(use: TextUse): use is ValueType {
   return Object.hasOwn(VALUE_TYPES, use);
 }
 
-/** Checks `key=value:key=value` for another muxer. Each key is an AVOption itself, and none may name a file. */
+/**
+ * Checks a list `key=value:key=value` that one muxer passes on to another. Each key is an AVOption itself, and none may
+ * name a file.
+ */
 function checkNested(name: string, value: string): AvOptionVerdict {
   if (/['"\\\n]/.test(value))
     return {

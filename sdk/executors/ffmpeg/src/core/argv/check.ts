@@ -41,7 +41,7 @@ export type ArgvQuestion = {
 export type ArgvAllowance = {
   verdict: 'allow';
   model: CommandModel;
-  /** The argv to run (without the program), rebuilt from the model. */
+  /** Returns the argv to run (without the program), rebuilt from the parsed command in `model`. */
   rebuild(options?: RebuildOptions): string[];
   /** Files that are read: inputs, list entries, fonts, LUTs, subtitles, scripts. */
   inputs: string[];

@@ -10,9 +10,9 @@ import type { Problem } from './verdict.js';
 const words = (text: string): ReadonlySet<string> => new Set(text.trim().split(/\s+/));
 
 /**
- * The allowed keys of x264, and below of x265. Each list has the library's own keys, then those that take a string but
- * open no file or are guarded below, then names that only its command-line program or other releases know. ffmpeg skips
- * an unknown key with a warning.
+ * The allowed parameter keys of x264. The list for x265 follows it. Each list has the library's own keys, then those
+ * that take a string but open no file or are restricted by `GUARDS`, then names that only the library's command-line
+ * program or other releases know. ffmpeg skips an unknown key with a warning.
  */
 const X264 = words(`
   ${X264_KEYS}
@@ -68,8 +68,8 @@ const WRITES_ANALYSIS = {
 };
 
 /**
- * Keys of x264 and x265 that can open a file, and the forms in which they do not. With `no-` or without a value, a key
- * that takes a file name opens the file "false" or "1".
+ * The parameter keys of x264 and x265 that can open a file, each with the forms in which it is allowed. Even with the
+ * prefix `no-` or without a value, a key that takes a file name opens a file, named "false" or "1".
  */
 const GUARDS: ReadonlyMap<string, { readonly allowed: RegExp; readonly advice: string }> = new Map(
   Object.entries({
@@ -78,7 +78,7 @@ const GUARDS: ReadonlyMap<string, { readonly allowed: RegExp; readonly advice: s
       allowed: /^(?:--)?scaling[-_]list=(?:off|default)$/,
       advice: 'takes off or default; matrix files are not allowed',
     },
-    // output-check.ts recognises this form, and counts the log among the outputs.
+    // Require the form `pass=N`, which output-check.ts recognises in order to count the two-pass log as an output.
     pass: { allowed: /^pass\s*=/, advice: 'writes a log, and must be given as pass=N' },
     'multi-pass-opt-analysis': WRITES_ANALYSIS,
     'multi-pass-opt-distortion': WRITES_ANALYSIS,

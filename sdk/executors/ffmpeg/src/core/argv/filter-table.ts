@@ -5,10 +5,13 @@
 import { FILTERS } from './tables/filters.js';
 
 type Option = { name: string; type: string; alias: boolean; place: number | undefined };
-/** The options of a filter: their types by name over all versions, and the names that each position may stand for. */
+/**
+ * The options of a filter. `named` has each option's type, over all ffmpeg versions. `byPlace` has, for each position,
+ * the options that a value without a name may set there.
+ */
 export type FilterTable = { named: ReadonlyMap<string, string>; byPlace: readonly (readonly string[])[] };
 
-/** Filters that no build in the tables has: VideoToolbox on macOS. The notation is that of the tables. */
+/** Filters that the generated tables lack, in the notation of those tables. They are VideoToolbox's, on macOS. */
 const MORE_FILTERS: Readonly<Record<string, readonly (readonly [number, string | null])[]>> = {
   scale_vt: [[0, 'w:string h:string color_matrix:string color_primaries:string color_transfer:string']],
   transpose_vt: [[0, 'dir:int passthrough:int']],
@@ -49,8 +52,8 @@ function optionsOf(list: string): Option[] {
 }
 
 /**
- * Returns the options of a filter, with the names of all versions and the positions of the versions in `columns`.
- * Returns undefined for an unknown filter.
+ * Returns the options of a filter, or undefined for an unknown filter. The option names come from all ffmpeg versions,
+ * and their positions only from the versions that `columns` selects.
  */
 export function filterTable(name: string, columns: readonly number[]): FilterTable | undefined {
   const rows = rowsOf(name);
@@ -65,7 +68,8 @@ export function filterTable(name: string, columns: readonly number[]): FilterTab
   }
   const byPlace: Set<string>[] = [];
   const lists = columns.flatMap((column) => listIn(rows, column) ?? []);
-  // If the selected versions lack the filter, ffmpeg fails anyway, so take the positions from the other versions.
+  // If the selected ffmpeg versions lack the filter, take the order of its options from the other versions. That is
+  // safe, because ffmpeg then fails anyway.
   for (const list of lists.length > 0 ? lists : rows.flatMap(([, any]) => any ?? [])) {
     for (const option of optionsOf(list)) {
       if (option.place === undefined || option.alias) continue;

@@ -24,7 +24,7 @@ export function isGraphOption(word: string): boolean {
 /** The option with which this version of ffmpeg reads the graph of `word` from a file. */
 export function scriptOption(word: string, version: string): string {
   const columns = columnsFor(version);
-  // A snapshot that may be of any age counts as old.
+  // Treat a git snapshot of unknown age as a release before 7.0.
   const isOld = columns[0] === 0 || columns.every((column) => FFMPEG_CLI['filter_script']?.[column] !== '-');
   if (!isOld) return `-/${word.slice(1)}`;
   const name = withoutSpecifier(word);

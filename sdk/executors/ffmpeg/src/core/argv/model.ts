@@ -63,8 +63,8 @@ export function rebuildArgv(model: CommandModel, options: RebuildOptions = {}): 
     skipped.add('progress');
   }
   const { vaapiDevice, qsvDevice } = options;
-  // Name the devices, because ffmpeg's own search stops at the first node that the sandbox hides. VAAPI's device comes
-  // last, because the upload filter uses the last one.
+  // Name the GPU devices, because ffmpeg's own search stops at the first device node that the sandbox hides. VAAPI's
+  // device comes last, because the `hwupload` filter uses the last device named.
   if (qsvDevice !== undefined) words.push('-qsv_device', qsvDevice);
   if (vaapiDevice !== undefined) words.push('-vaapi_device', vaapiDevice);
   let graphBytesLeft = MAX_ARGUMENT_BYTES;

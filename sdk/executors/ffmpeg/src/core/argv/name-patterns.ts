@@ -6,7 +6,7 @@
 import { foldedPath } from './path-rules.js';
 import type { Problem } from './verdict.js';
 
-/** A literal text, a run of characters of one kind, or alternatives. */
+/** One piece of a name pattern: a literal text, a run of characters of one kind, or a set of alternatives. */
 export type NamePiece = string | { run: RegExp; min: 0 | 1; max?: 1 } | { ways: readonly (readonly NamePiece[])[] };
 
 const DIGITS: NamePiece = { run: /\d/, min: 1 };
@@ -62,7 +62,7 @@ function runEnds(name: string, starts: ReadonlySet<number>, run: RegExp, min: nu
   let to = -1;
   for (const start of starts) {
     if (min === 0) found.add(start);
-    // Continue where an earlier start ended, so that no character is read twice.
+    // Skip the characters that the scan from an earlier start position has matched, so that the time stays linear.
     for (let at = Math.max(start, to), count = 0; at < name.length && count < max; count++) {
       const character = String.fromCodePoint(name.codePointAt(at) ?? 0);
       if (!run.test(character)) break;
@@ -74,22 +74,25 @@ function runEnds(name: string, starts: ReadonlySet<number>, run: RegExp, min: nu
   return found;
 }
 
-/** Matches the names `%d`/`%0Nd` stands for; undefined when there is not exactly one of it or another `%`. */
+/**
+ * Returns a pattern for the file names that a name with `%d` or `%0Nd` stands for. Undefined unless the name has
+ * exactly one such field, and no other `%` except the escape `%%`.
+ */
 export function numberPattern(name: string): NamePattern | undefined {
   const [before = '', after, ...more] = name.replaceAll('%%', '\0').split(/%(?:0?\d{1,2})?d/);
   if (after === undefined || more.length > 0 || `${before}${after}`.includes('%')) return undefined;
   return new NamePattern(before.replaceAll('\0', '%'), NUMBER, after.replaceAll('\0', '%'));
 }
 
-/** Matches the names a glob of `*` and `?` stands for, apart from the rule for names that begin with a dot. */
+/** Returns a pattern for a glob of `*` and `?`. Unlike a real glob, it does not exclude names that begin with a dot. */
 export function globPattern(name: string): NamePattern {
   const wild: Readonly<Record<string, NamePiece>> = { '*': ANYTHING, '?': ONE_CHARACTER };
   return new NamePattern(...name.split(/([*?])/).map((part) => wild[part] ?? part));
 }
 
 /**
- * Returns the pattern of the folded session paths that an output template stands for, or why the template is invalid.
- * `letters` are the conversions allowed besides the number (`%v` for variants).
+ * Returns a pattern for the session paths that an output template can produce, in the form of `foldedPath`, or why the
+ * template is invalid. `letters` are the `%` fields allowed besides `%d`, such as `v` for HLS variants.
  */
 export function outputPattern(
   path: string,
@@ -124,7 +127,7 @@ export function isTemplate(part: string): boolean {
   return /[%$]/.test(part);
 }
 
-/** The pieces of a folded name in which `%v`, `%d` and `$Number$` stand for anything but a slash. */
+/** Splits a name from `foldedPath` into pieces, in which `%v`, `%d` and `$Number$` match anything but a slash. */
 export function templatePieces(text: string): NamePiece[] {
   return text.split(/(\$[a-z]+(?:%0?\d*[a-z])?\$|%0?\d*[a-z])/).map((part, at) => (at % 2 === 1 ? ANYTHING : part));
 }

@@ -157,7 +157,8 @@ function checkSpecial(
       };
     }
     case 'whitelist':
-      // An input gets its lists from whitelists.ts. Before an output, the user's list can only restrict ffmpeg.
+      // Drop an input's whitelist option here, because whitelists.ts builds the input's whitelists. A local job may put
+      // one before an output, where it can only restrict ffmpeg.
       if (position === 'input') return { name, words: [] };
       return context.paths.local === undefined
         ? refused({ rule: 'option.place', message: 'the option belongs to an input; put it before -i' })

@@ -144,7 +144,7 @@ export const REFUSED_OPTIONS: Readonly<Record<string, string>> = {
   o: 'standard output is the result of ffprobe',
 };
 
-/** Whether an option is one of the two that whitelists.ts narrows. */
+/** Whether an option is `-protocol_whitelist` or `-format_whitelist`, whose values whitelists.ts restricts. */
 export function isWhitelist(name: string): boolean {
   return name === 'protocol_whitelist' || name === 'format_whitelist';
 }

@@ -88,7 +88,10 @@ function numberedProblem(name: string, paths: SessionPaths): Problem | undefined
   return paths.output(name, template.pattern, true);
 }
 
-/** The segment muxer picks the format of its segments by extension. A playlist format would write more files. */
+/**
+ * Checks the format that the segment muxer picks from the output's extension. A playlist format is refused, because it
+ * would write further files.
+ */
 function segmentFormatProblem(name: string, named: readonly NamedAt[]): Problem | undefined {
   if (named.some((one) => one.value.option === 'segment_format')) return undefined;
   const inner = outputKind(undefined, extensionOf(name));
@@ -129,7 +132,7 @@ function withoutExtension(path: string): string {
   return dot > path.lastIndexOf('/') ? path.slice(0, dot) : path;
 }
 
-/** The folder of a folded path, with its slash; `''` at the top. */
+/** The folder of a path from `foldedPath`, with its trailing slash. It is `''` for a file in the session directory. */
 function folderOf(path: string): string {
   const folder = parentOf(path);
   return folder === '' ? '' : `${folder}/`;
@@ -170,7 +173,7 @@ function derivedFrom(stem: string): NamePattern {
 
 function templateProblem(name: string, letters: string, paths: SessionPaths): Problem | undefined {
   const template = outputPattern(name, letters);
-  // -strftime fills in any field.
+  // Accept any `%` field in a local job's template, because with -strftime ffmpeg fills in date and time fields.
   if (!template.ok && paths.local !== undefined)
     return paths.output(name, new NamePattern(...templatePieces(foldedPath(name))));
   return template.ok ? paths.output(name, template.pattern) : template.problem;
@@ -235,8 +238,8 @@ function prefixProblem(value: string): Problem | undefined {
 }
 
 /**
- * Checks the default logs of an output. Two-pass encoding writes PREFIX-0.log and .mbtree files, so no link may have
- * such a name.
+ * Checks the default names of an output's two-pass logs. No link may have such a name, because two-pass encoding writes
+ * PREFIX-0.log and .mbtree files.
  */
 function passProblem(file: GivenFile, paths: SessionPaths): Problem | undefined {
   for (const prefix of passLogs(file)) {

@@ -2,7 +2,10 @@
 import type { CommandModel, ModelOption } from './model.js';
 import { FFMPEG_CLI } from './tables/cli.js';
 
-/** Each removed option and its replacement. option-check.ts inlines the scripts. */
+/**
+ * Each option that ffmpeg has removed, and its replacement. The two script options need no rewriting here, because
+ * option-check.ts replaces a filter script with its text.
+ */
 const SUCCESSORS: ReadonlyMap<string, string> = new Map([
   ['vsync', '-fps_mode'],
   ['absf', '-bsf:a'],
@@ -12,7 +15,7 @@ const SUCCESSORS: ReadonlyMap<string, string> = new Map([
 ]);
 const NUMBERED_MODES = ['auto', 'passthrough', 'cfr', 'vfr'];
 
-/** Returns the model for the releases in `columns`, and one sentence for each replacement. */
+/** Returns the command with the options replaced that the ffmpeg releases in `columns` lack, and a notice for each. */
 export function replaceRemoved(
   model: CommandModel,
   columns: readonly number[],
@@ -23,7 +26,7 @@ export function replaceRemoved(
   const options = [...model.global, ...model.files.flatMap((file) => file.options)];
   const removed = new Set(options.map(({ name }) => name).filter(isRemoved));
   const vsync = removed.has('vsync') ? model.global.findLast(({ name }) => name === 'vsync')?.words[1] : undefined;
-  // -vsync was global. It goes first in each output, so that the output's own -fps_mode still wins.
+  // Replace the global -vsync with an -fps_mode that comes first in each output, so that the output's own one wins.
   const modes: ModelOption[] =
     vsync === undefined ? [] : [{ name: 'fps_mode', words: ['-fps_mode', NUMBERED_MODES[Number(vsync) + 1] ?? vsync] }];
   const renamed = ({ name, words }: ModelOption): ModelOption =>

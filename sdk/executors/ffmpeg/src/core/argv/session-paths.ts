@@ -179,8 +179,8 @@ export class SessionPaths {
   }
 
   /**
-   * Checks and records an output. With `pattern`, ffmpeg writes any names that match it instead. With `numbered`,
-   * ffmpeg gives each stream its own number, so two outputs may share a prefix.
+   * Checks and records an output. With `pattern`, the path is a template, and ffmpeg may write any name that matches
+   * the pattern. With `numbered`, ffmpeg adds each stream's number to the name, so two outputs may share a prefix.
    */
   output(path: string, pattern?: NamePattern, numbered = false): Problem | undefined {
     const problem = pathProblem(path);
@@ -196,7 +196,8 @@ export class SessionPaths {
     if (parent.kind === 'absent') {
       const blocked = this.#blockedFolder(folder);
       if (blocked !== undefined) return blocked;
-      // Record only the folders above a template, because the muxer itself creates those with a template in their name.
+      // Record only the missing folders above the first one with a field such as `%v`, because the muxer creates the
+      // rest.
       const given = folder.split('/');
       const template = pattern === undefined ? -1 : given.findIndex(isTemplate);
       const known = (template < 0 ? given : given.slice(0, template)).join('/');
@@ -224,7 +225,7 @@ export class SessionPaths {
     return this.#plainFolder(parentOf(normalPath(path)));
   }
 
-  /** Records names (folded session paths) that a muxer writes by itself. No input may have such a name. */
+  /** Records the files that a muxer writes by itself, as a pattern for `foldedPath` names. No input may match it. */
   made(pattern: NamePattern): void {
     this.#made.push(pattern);
   }

@@ -1,7 +1,7 @@
 /**
  * Recognises files that make ffmpeg open other files: playlists, manifests, lists, descriptions of network sessions.
- * ffmpeg picks a demuxer by content, whatever the name is, and finds some of these words anywhere in the first text.
- * This file does the same.
+ * ffmpeg picks a demuxer by a file's content, whatever its name is, and accepts some keywords of these formats anywhere
+ * in the text at the file's start. This module searches for them in the same way.
  */
 import type { Problem } from './verdict.js';
 

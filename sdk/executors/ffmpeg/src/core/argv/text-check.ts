@@ -14,8 +14,8 @@ import { FILTER_VERSIONS } from './tables/filters.js';
 import { type Denial, denial } from './verdict.js';
 
 /**
- * The rules about files, which are ignored here, because the executor renames files before it validates them, and a
- * script may not exist yet.
+ * Matches the validator's rules about files. The check at submission ignores them, because the executor renames files
+ * before it validates them, and a filter script may not exist yet.
  */
 const ABOUT_FILES = /^(?:path|pattern|content)\./;
 const NO_FILES: SessionFiles = { facts: () => ({ kind: 'absent' }), head: () => undefined, names: () => [] };
@@ -69,7 +69,7 @@ function ofName({ kind, name, index, options }: GivenFile, context: OptionContex
     const graph = checkGraph(name, context);
     return graph.ok ? [] : [denial(graph.problem, index, name)];
   }
-  // Streams and URLs have other rules.
+  // Check the extension only of an output file without `-f`. A stream or a URL does not get its format this way.
   if (kind === 'input' || format !== undefined || extensionOf(name) === '' || name.includes(':')) return [];
   const choice = outputKind(undefined, extensionOf(name));
   return choice.ok ? [] : [denial(choice.problem, index, name)];

@@ -14,7 +14,10 @@ export const SCALERS: ReadonlySet<string> = new Set(['scale', 'format', 'overlay
 const MAIN_INPUTS = 8;
 const MAX_DECODER_THREADS = 16;
 
-/** Gives the scalers half of the limit and the decoders a quarter. The argv's own options come later, and win. */
+/**
+ * Adds options that share half of the op's thread limit among the scalers, and a quarter among the decoders. The argv's
+ * own thread options come later, so they take precedence.
+ */
 export function withThreadShares(model: CommandModel, limit: ThreadLimit): CommandModel {
   const cpuCount = model.global.findLast(({ name }) => name === 'cpucount')?.words[1];
   const automatic = (Number(cpuCount) || limit.cpus) + 1;

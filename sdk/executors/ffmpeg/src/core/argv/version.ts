@@ -1,7 +1,7 @@
 /**
- * Selects the columns of the tables for the ffmpeg that will run. An argv for a release between two known ones must be
- * safe in both. A build without a release number (a git snapshot) must be safe in all of them, or in all from 5.1 on
- * when its name dates it to 2023 or later.
+ * Selects the ffmpeg releases whose option tables an argv is checked against. Each release is a column of the generated
+ * tables. An argv for a release between two known ones must be safe in both. For a build without a release number (a
+ * git snapshot) it must be safe in all releases, or in all from 5.1 on if the build's name dates it to 2023 or later.
  */
 import { FILTER_VERSIONS } from './tables/filters.js';
 

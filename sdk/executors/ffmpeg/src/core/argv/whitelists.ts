@@ -14,12 +14,15 @@ export type Whitelists = { protocolWhitelist: string; formatWhitelist: string };
 export const PROTOCOL_WHITELIST = 'file,pipe';
 
 /**
- * The protocols that an argv's whitelist may name. Engines list `concat` for the concat demuxer, which does not use the
- * protocol of that name, so it is accepted and then dropped.
+ * The protocols that an argv's whitelist may name. `concat` is accepted and then dropped, because engine clients list
+ * it for the concat demuxer, which does not use the protocol of that name.
  */
 const NAMEABLE_PROTOCOLS: ReadonlySet<string> = new Set(['file', 'pipe', 'concat']);
 
-/** Matches no protocol or format. ffmpeg then fails as it would with the argv's own list. */
+/**
+ * The whitelist for an input when the executor's list and the argv's have no name in common. It matches no protocol or
+ * format, so ffmpeg fails as it would with the argv's own list.
+ */
 const NOTHING = 'none';
 
 /** Refuses a whitelist of a gateway's job that asks for the network, or for a format that opens other files. */
@@ -41,10 +44,13 @@ function widens(option: string, entry: string): Problem {
   };
 }
 
-/** The lists to run with. As in ffmpeg, the last option of each name counts. */
+/**
+ * Returns the executor's whitelists, reduced to the names that the argv's whitelists also have. As in ffmpeg, the last
+ * option of each name counts.
+ */
 export function narrowed(own: Whitelists, options: readonly GivenOption[]): Whitelists {
   const given = (name: string): string | undefined => options.findLast((option) => option.name === name)?.value;
-  // Since 6.0 ffmpeg reads "-" with the protocol `fd`. A local job reads it with `pipe`.
+  // Treat `fd` as `pipe`, because since 6.0 ffmpeg reads "-" with `fd`, whereas a local job reads it with `pipe`.
   const protocols = given('protocol_whitelist')?.replace(/\bfd\b/, 'pipe');
   return {
     protocolWhitelist: intersection(own.protocolWhitelist, protocols, (name) => name),
