@@ -17,7 +17,8 @@ export async function run(argv: readonly string[]): Promise<number> {
   // Ignore SIGUSR1, which some programs send to their parent when they are ready. Node would answer it by opening its
   // debugger to every local user.
   process.on('SIGUSR1', () => undefined);
-  // Import the fleet modules on use, because each local job forks this process, which is slower with more memory.
+  // Import the fleet modules only when needed, because each local job forks this process, and a fork is slower the more
+  // memory the process has.
   const [role, ...rest] = argv;
   if (role === FLEET_FLAGS.offers) return (await import('./fleet/serve-offers.js')).serveOffers(rest);
   if (role === FLEET_FLAGS.transfers) return (await import('./fleet/serve-offers.js')).serveTransfers(rest);

@@ -1,6 +1,7 @@
 /**
- * Manages a session executor's connection to the broker: its start, its fault and its stop. Under `reelhost up` it
- * connects even if the executor cannot open, and reports the reason until it can.
+ * Manages a session executor's connection to the broker: connecting, reporting faults, and stopping. Under
+ * `reelhost up` it connects even if the executor's setup (`open`) fails, and reports the reason until the setup
+ * succeeds.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from '@reelhost/daemon';
@@ -9,7 +10,7 @@ import { RETRY_FAULTS_VARIABLE, type RetriedFault } from '@reelhost/daemon/inter
 import { onStopSignal } from '@reelhost/daemon/stop-signals';
 import type { Executor } from '@reelhost/sdk';
 
-/** The first delay between two attempts to open. It doubles up to MAX_RETRY_MS. */
+/** The first delay between two attempts at the executor's setup (`open`). It doubles up to MAX_RETRY_MS. */
 const FIRST_RETRY_MS = 1_000;
 const MAX_RETRY_MS = 30_000;
 
@@ -20,7 +21,7 @@ interface Connection {
   readonly ended: Promise<void>;
 }
 
-/** Whether `up` has started this process. */
+/** Whether a failed setup is retried, which is the case if `reelhost up` has started this process. */
 export function retriesFaults(): boolean {
   return process.env[RETRY_FAULTS_VARIABLE] === '1';
 }
@@ -50,7 +51,7 @@ export class ExecutorLink {
 
   /**
    * Calls `open` until it succeeds. A stop does not interrupt a repeated `open`, so `up` may have to kill the executor.
-   * @returns false if a signal has ended the executor before
+   * @returns false if a signal has ended the executor before `open` succeeded
    * @throws the first failure, unless `up` started this process
    */
   async untilOpen(open: () => Promise<void>, faultOf: (error: Error) => ExecutorFault): Promise<boolean> {

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { compileFunction } from 'node:vm';
 import { Worker, type WorkerOptions } from 'node:worker_threads';
 
-/** Returns the source as it was at the start. @throws the error of that read */
+/** Returns a file's source code as it was when the executor started. @throws the error of that read */
 export type KeptSource = () => string;
 
 /** The files that .config/bundle.mjs writes. */
@@ -57,7 +57,8 @@ export function keepBundle(url: string): void {
     const filename = join(folder, id);
     const run = compileFunction(source(), COMMON_JS_PARAMETERS, { filename });
     const created = { exports: {} };
-    // As in Node, a cyclic import sees the unfinished module, and a failed import can be repeated.
+    // Register the module before it runs, so that, as in Node, a cyclic import sees the unfinished module. A failed
+    // import can be repeated.
     modules.set(id, created);
     try {
       run.call(created.exports, created.exports, requireKept, created, filename, folder);

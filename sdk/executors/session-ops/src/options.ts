@@ -139,7 +139,8 @@ export function readOptions<T extends OptionTable>(
   const command = new Command().helpOption(false).option('-h, --help').option('--check');
   for (const [name, { isSwitch }] of Object.entries(table)) {
     const collect = (text: string): void => {
-      // If the value was forgotten, commander would take the next flag for it.
+      // Reject a value that looks like a flag, because commander takes the next flag as the value if the user forgot
+      // one.
       if (/^-./.test(text) && !argv.includes(`--${name}=${text}`)) throw new Error(`--${name} needs a value`);
       given.set(name, [...(given.get(name) ?? []), text]);
     };
@@ -177,6 +178,6 @@ export function describeOptions(table: OptionTable): string {
     command.addOption(option);
   }
   const text = command.option('--check', 'only check the options, start nothing').helpInformation();
-  // Each executor has its own usage line.
+  // Drop commander's usage line, because each executor has its own.
   return text.slice(text.indexOf('Options:'));
 }

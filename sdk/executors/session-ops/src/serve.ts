@@ -1,9 +1,9 @@
 /**
  * Runs a session executor, and provides all that it needs besides its own ops. An executor names its tasks, its ops and
- * what these need; this file brings options, log, signals, the guardian of its child processes, transfers, and the ops
+ * what these need; this file brings options, log, signals, the guard of its child processes, transfers, and the ops
  * that every session has.
  *
- * Order of events: options → leftovers of a dead executor ended → guardian started → scratch folder → `open` of the
+ * Order of events: options → leftovers of a dead executor ended → guard started → scratch folder → `open` of the
  * executor → registered → a signal, or the broker's final refusal → running ops finish or are stopped → `close` →
  * scratch folder removed. Under `reelhost up`, a `--ca-file`, a scratch folder or an `open` that fails is a fault, and
  * is retried.
@@ -51,7 +51,7 @@ export interface SessionExecutor<Own extends object = object, Table extends Opti
   /** The executor's own ops that only move or read files, and so do not take its resources. */
   readonly fileOps?: readonly string[];
   readonly options?: Table;
-  /** A task without a session, for the person at this computer. It may run again after an interruption. */
+  /** A task that local users submit directly, without a session. It may run again after an interruption. */
   readonly local?: {
     readonly task: string;
     run(context: LocalContext, services: Services & Own): Promise<JsonObject>;
@@ -74,7 +74,10 @@ export interface ExecutorHost<Table extends OptionTable = OptionTable> {
   readonly scratch: string;
   /** Returns a marker for the next child process; see process/marker.ts. */
   nextMarker(): string;
-  /** Offers the tasks with these attributes from now on; undefined withdraws them, and `reelhost health` shows `fault`. */
+  /**
+   * Registers the executor's tasks with these attributes. Passing undefined withdraws the tasks, and `reelhost health`
+   * shows `fault`.
+   */
   offer(attributes: JsonObject | undefined, fault?: ExecutorFault): void;
 }
 
@@ -100,7 +103,8 @@ export async function serveSessions<Own extends object, Table extends OptionTabl
 ): Promise<number> {
   const table = { ...SESSION_OPTIONS, ...executor.options } as typeof SESSION_OPTIONS & Table;
   const usage = `usage: reelhost executor ${executor.name} [options]\n\n${executor.about}\n\n${describeOptions(table)}`;
-  // Under `up`, an unreadable `--ca-file` is not a usage error, because each attempt to open reads it again.
+  // Under `reelhost up`, an unreadable `--ca-file` is not a usage error, because each attempt at the executor's setup
+  // reads the file again.
   const isDeferred = retriesFaults() && !argv.includes('--check');
   const first = isDeferred ? { ...table, 'ca-file': { ...table['ca-file'], read: () => '' } } : table;
   const reread = () => readOptions(table, argv) as OptionValues<typeof table>;
@@ -142,7 +146,7 @@ async function serve<Own extends object, Table extends OptionTable>(
   const unfollow = hold.follow(options['state-dir']);
   let defineAll: ((attributes: JsonObject) => Record<string, TaskDefinition>) | undefined;
   const offer = (attributes: JsonObject | undefined, fault?: ExecutorFault): void => {
-    // Ignore calls before `open` has returned, because its result decides the first offer.
+    // Ignore calls before `open` has returned, because its result decides which tasks are registered first.
     if (defineAll === undefined) return;
     link.setFault(fault);
     const tasks = attributes === undefined ? {} : defineAll(attributes);
@@ -286,7 +290,8 @@ function localDefinition<Own extends object>(
 }
 
 /**
- * Applies the priority and pause rules of a step's script. A new `WorkHold` follows no gate, so it suspends nothing.
+ * Applies the CPU priority and the pause rule that a step inherits from its script. To ignore pauses, the step gets a
+ * new `WorkHold`, which does not watch the host's pause state and so suspends nothing.
  */
 function withStepRules<All extends Services>(services: All, { stepRules }: TaskContext): All {
   const { cpu_priority: priority = services.priority, ignore_pause: ignoresPause = false } = stepRules ?? {};

@@ -1,7 +1,7 @@
 /**
  * Runs one op of a session: takes `{op, args, session}` as a job's args, finds the op in the executor's table, and runs
- * it in the session's directory. What an op throws becomes the op error of the remote protocol: TaskError codes are
- * those of its table.
+ * it in the session's directory. What an op throws becomes the op error of the remote protocol: a TaskError's code must
+ * be one of that protocol's error codes.
  */
 
 import { basename } from 'node:path';
@@ -24,7 +24,7 @@ export const IDEMPOTENT_SESSION_OPS = ['stat', 'read'] as const;
 /** These ops create no file, so they need no flush. */
 const READING_OPS: ReadonlySet<string> = new Set(['read', 'stat', 'list', 'publish', 'ffprobe', 'close']);
 
-/** For these ops, `output_too_large` is about a file and not about the answer. */
+/** For these ops, `output_too_large` means that a file is too large, and not the op's answer. */
 const OUTPUT_OPS: ReadonlySet<string> = new Set(['ffmpeg', 'render', 'publish']);
 
 /** The bytes to keep free for the host if the broker names no reserve. */
@@ -36,13 +36,13 @@ export interface OpContext {
   readonly timeoutMs: number;
   readonly mayPin?: boolean | undefined;
   progress(report: { stage: string; percent?: number; detail?: string }): void;
-  /** The terms that the broker sent in its handshake with this executor. */
+  /** The settings that the broker sent in its handshake with this executor. */
   readonly terms?: { readonly sessionsDir: string | undefined; readonly hostReserveBytes: number };
 }
 
 /**
  * `own` are the ops of the executor besides those of every session. `warn` receives an op's warnings, with the id of
- * the gateway's job if the order names one.
+ * the gateway's job if the op's request names one.
  * @throws TaskError; anything else an op throws is a bug and becomes `internal_error` without its message
  */
 export async function runSessionOp<S extends Services>(
@@ -61,10 +61,11 @@ export async function runSessionOp<S extends Services>(
   const { sessionsDir, hostReserveBytes = 0 } = context.terms ?? {};
   await checkSessionDir(job.session.dir, sessionsDir);
   const reserve = sessionsDir === undefined ? HOST_RESERVE_BYTES : hostReserveBytes;
-  // Take the session's id from its folder's name, so that an order with another id gets no other session's files.
+  // Take the session's id from its folder's name, so that a request cannot reach another session's files by naming its
+  // id.
   const { dir } = job.session;
   const session = { id: basename(dir), dir, spec: job.session.spec };
-  // Set if the op changes nothing but its target, so that the rest of the session need not be walked.
+  // Set if the op changes nothing but its target file, so that the rest of the session's folder need not be scanned.
   let staged: FolderFiles | undefined;
   try {
     // `close` removes everything, and must work in a folder that cannot be searched.
@@ -88,11 +89,12 @@ export async function runSessionOp<S extends Services>(
       warn: (text) => warn?.(text, job.jobId),
       services,
     };
-    // Another executor, or this one with another sandbox, may have pinned sources here.
+    // Replace pins by copies before an op whose programs could write to them. Another executor, or this one with
+    // another sandbox, may have pinned sources in this session.
     if (Object.hasOwn(own, job.op) && !services.canPin?.())
       await unpin(run, [...(await listPins(dir, services.sessionMaxFiles)).keys()]);
     const result = await op(job.args, run);
-    // A session outlives a reboot, and its next op builds on this one's files.
+    // Flush the op's files, because a session outlives a reboot, and the session's next op relies on them.
     if (staged !== undefined) await staged.flushTargets();
     else if (!READING_OPS.has(job.op))
       await flushTree(dir, { entries: services.sessionMaxFiles, depth: MAX_DEPTH }, isChanged);
@@ -106,7 +108,8 @@ export async function runSessionOp<S extends Services>(
     }
     if (error instanceof TaskError) throw error;
     const { code } = error as NodeJS.ErrnoException;
-    // The broker removes a closed session's folder after the grace period, even if its op still runs.
+    // Report a missing file as the op's abort, because the broker removes a closed session's folder after the grace
+    // period, even if an op still runs.
     if (code === 'ENOENT' && context.signal.aborted) throw abortReason(context.signal);
     const full = fullDiskCode(error);
     if (full !== undefined)
@@ -116,7 +119,7 @@ export async function runSessionOp<S extends Services>(
       cause: error,
     });
   } finally {
-    // A pin that cannot be released here is removed with the session.
+    // Release unused pins, and ignore errors, because any remaining pin is removed with the session.
     if (staged?.mayHaveUnusedPins() ?? !READING_OPS.has(job.op))
       await releaseUnusedPins(dir, services.sessionMaxFiles).catch(() => undefined);
   }

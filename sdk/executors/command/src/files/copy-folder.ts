@@ -8,9 +8,9 @@ export function copyFolderIn(sessionDir: string, home: string): string {
 }
 
 /**
- * Returns the folder of input copies if the job starts inside it, in which case the job may change them. The broker
- * says whether a job is the step of a session's op, so no other job gets such a folder by choosing its working
- * directory.
+ * Returns the folder with an offered job's input copies if the job starts inside that folder; the job may then change
+ * the copies. Only a job that the broker marks as a step of a session's op qualifies, so choosing the working directory
+ * is not enough.
  */
 export function copyFolderOf({ cwd, stepRules, terms }: TaskContext): string | undefined {
   const sessions = `${terms.sessionsDir}/`;

@@ -1,6 +1,6 @@
 /**
- * Delivers a task's outputs to the folder of `out`. They wait in a hidden staging folder there until all are complete
- * and flushed. A runner chooses only what follows the name of `out`, and no link is made or followed.
+ * Delivers a task's outputs to the folder of `out`. The outputs wait in a hidden staging folder until all are complete
+ * and flushed. A runner can choose only the part of each path after `out`. No link is made or followed.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import { createReadStream, mkdirSync, rmdirSync } from 'node:fs';
@@ -18,9 +18,12 @@ import { MAX_OUTPUTS, shortList } from './output-rule.js';
 
 /** Several outputs are fetched at once, so that the runner sends one file while this host downloads earlier ones. */
 const FILES_AT_ONCE = 8;
-/** Prefixes this process's staging folders. One process serves a task, so a crash has left those with another id. */
+/**
+ * The prefix of this process's staging folders. Only one process serves a task, so the task's staging folders with
+ * another prefix were left by a crash.
+ */
 const PROCESS_ID = randomUUID();
-/** For each output folder, the promise of the latest commit into it. */
+/** For each output folder, the promise of the latest `commit` call, which moves outputs into that folder. */
 const turns = new Map<string, Promise<unknown>>();
 
 /** A file or folder that another host has made. */
@@ -36,8 +39,8 @@ export class Delivery {
   readonly #name: string;
 
   /**
-   * @param taskFiles the real paths of files that each job of the task reads. Their database logs are protected like
-   *   those of an input
+   * @param taskFiles the real paths of files that each job of the task reads. If one is a database, no output may
+   *   replace its log files, such as `-wal`
    */
   constructor(
     out: string,
@@ -51,8 +54,8 @@ export class Delivery {
   }
 
   /**
-   * The parent of the staging folders. Its name comes from the task and `out`, because a step has a new job id after a
-   * crash.
+   * The parent of the staging folders. Its name comes from the task and `out`, and not from the job's id, because a
+   * step has a new job id after a crash.
    */
   get #hidden(): string {
     const digest = createHash('sha256').update(`${this.job.task}/${this.#name}`).digest('hex');
@@ -88,7 +91,7 @@ export class Delivery {
     await this.discard();
     if ((await entryAt(this.#hidden))?.isSymbolicLink())
       throw new TaskError('output_blocked', `the outputs cannot wait in ${this.#hidden}: it is a link`);
-    // Synchronous, so that another job with the same `out` cannot remove the parent in between.
+    // Create the folder synchronously, so that another job with the same `out` cannot remove its parent meanwhile.
     mkdirSync(this.#partial, { recursive: true, mode: 0o700 });
     return this.#partial;
   }
@@ -105,7 +108,7 @@ export class Delivery {
       if (file === undefined) makeFolder(to);
       else if ((await session.publish(file.path, to)).bytes !== file.bytes)
         throw invalid('a file of another size than it has listed');
-      // Some file systems have no modes.
+      // Apply the job's umask, and ignore errors, because some file systems have no permission modes.
       if (this.job.umask !== undefined)
         await chmod(to, (file ? 0o666 : 0o777) & ~this.job.umask).catch(() => undefined);
     };
@@ -121,7 +124,8 @@ export class Delivery {
   /**
    * Moves the staged outputs into the output folder, where they replace files and add to existing folders. If the check
    * before the move finds an output blocked, nothing moves.
-   * @param places given by a caller that holds both folders open, so that no rename or link can redirect the move
+   * @param places paths to the staging and output folders, from a caller that holds both open, so that no rename or
+   *   link can redirect the move
    * @returns the job's warnings
    * @throws TaskError `output_blocked`
    */
@@ -150,8 +154,9 @@ export class Delivery {
   }
 
   /**
-   * Rejects outputs that mention the runner's alias for `out`, because a playlist that lists its segments under the
-   * alias would be broken on this host. A single output has no others to refer to, so it is not checked.
+   * Rejects outputs whose content mentions the alias that replaced the name of `out` on the runner. A playlist that
+   * lists its segments under that alias would be broken on this host. A single output has no other outputs to refer to,
+   * so it is not checked.
    */
   async #refuseAliasIn(files: readonly string[]): Promise<void> {
     const alias = aliasOf(this.#name);
@@ -207,7 +212,10 @@ export class Delivery {
   }
 }
 
-/** Serializes the commits into a folder. The jobs of a batch may end together, and each must see the earlier files. */
+/**
+ * Runs `work` after all earlier work for the same output folder. The jobs of a batch may end together, and each must
+ * see the files that the earlier jobs have delivered.
+ */
 async function inTurn<Result>(folder: string, work: () => Promise<Result>): Promise<Result> {
   const turn = (turns.get(folder) ?? Promise.resolve()).then(work, work);
   turns.set(folder, turn);
@@ -233,7 +241,10 @@ async function contains(file: string, ascii: string): Promise<boolean> {
   return false;
 }
 
-/** Counts the folders within the outputs' paths too, because they take disk space even if the runner omits them. */
+/**
+ * Whether there are more than MAX_OUTPUTS files and folders. The parent folders in the outputs' paths count too,
+ * because they take disk space even if the runner does not list them.
+ */
 function hasTooManyEntries(outputs: readonly Output[]): boolean {
   const entries = new Set<string>();
   for (const { suffix } of outputs)

@@ -1,6 +1,7 @@
 /**
  * Distinguishes a task's earlier outputs from the user's own files when `out` lies inside an input folder. A hidden
- * record beside `out` has a line for each delivered file. A file that has no line, or has changed since, is the user's.
+ * file beside `out`, the output record, has a line for each delivered file. A file that has no line, or has changed
+ * since its delivery, is the user's.
  */
 import { hash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
@@ -10,12 +11,12 @@ import { isBackup, nameBeforeBackup } from '@reelhost/daemon/internal';
 import { outFolderOf, outNameOf } from './out-name.js';
 
 export const OUTPUT_RECORD = '.reelhost-outputs';
-/** Flags for opening the record, whose name may have been taken by a link or a FIFO. */
+/** Flags for opening the output record safely, because a link or a FIFO may have been put at its path. */
 const PLAIN_FILE = constants.O_NOFOLLOW | constants.O_NONBLOCK;
 const MAX_VERDICTS = 50_000;
 const verdicts = new Map<string, boolean>();
 
-/** Only a job with the same task and the same `out` counts as the same work. */
+/** Identifies the work that made an output. Jobs with the same task and the same `out` count as the same work. */
 export interface Work {
   readonly task: string;
   readonly out: string;
@@ -27,8 +28,8 @@ interface Entry {
 }
 
 /**
- * Adds a line to the record for each staged file. Call it before the files move, so that no crash leaves one without
- * its line. It never throws, because without a line a later job only refuses to replace the file.
+ * Adds a line to the output record for each staged file. Call it before the files move, so that a crash leaves no
+ * delivered file unrecorded. It never throws, because a missing line only makes a later job refuse to replace the file.
  * @param from the staging folder
  * @param to the folder of `out`
  */
@@ -46,7 +47,7 @@ export async function recordOutputs(work: Work, from: string, to: string): Promi
       .then(() => record.sync())
       .finally(() => record.close());
   } catch {
-    // A missing line only makes a later job refuse to replace the file.
+    // Ignore the error, because a missing line only makes a later job refuse to replace the file.
   }
 }
 
@@ -72,8 +73,8 @@ export async function withoutDelivered<Each extends Entry>(
 }
 
 /**
- * Whether the record lists this file. The answer is cached for each version of a file, which is safe because a line is
- * written before its file arrives.
+ * Whether the output record lists this file. The answer is cached for each version of a file, which is safe because a
+ * file is recorded before it is delivered.
  * @param at the index in `real` at which the recorded name begins
  */
 function isDelivered(lines: ReadonlySet<string>, task: string, { real, stats }: Entry, at: number): boolean {
@@ -84,7 +85,10 @@ function isDelivered(lines: ReadonlySet<string>, task: string, { real, stats }: 
   return verdict;
 }
 
-/** Tries each prefix of the file's first path component as `out`, because a line is a hash and does not reveal it. */
+/**
+ * Whether the output record lists this file for any `out`. The record's lines are hashes that do not reveal `out`, so
+ * this tries each prefix of the file's first path component.
+ */
 function hasLine(lines: ReadonlySet<string>, task: string, name: string, stats: BigIntStats): boolean {
   for (let length = `${name}/`.indexOf('/'); length >= 0; length -= 1)
     if (isRecorded(lines, { task, out: name.slice(0, length) }, name, stats)) return true;
@@ -105,10 +109,11 @@ export class EarlierOutputs {
   }
 
   /**
-   * Filters the task's earlier outputs out of a folder's entries. It reads the record after the entries were listed,
-   * because other jobs deliver meanwhile.
+   * Filters the task's earlier outputs out of a folder's entries. It reads the output record after the entries were
+   * listed, because other jobs may deliver files meanwhile.
    * @param entries the entries of one folder
-   * @param named the real paths that the job names. A folder of outputs among them stays an input, with all its content
+   * @param named the real paths that the job names. If the job names a folder of outputs, that folder stays an input,
+   *   with all its content
    */
   async without<Each extends Entry>(entries: readonly Each[], named: ReadonlySet<string>): Promise<readonly Each[]> {
     const folder = await this.#folder;
@@ -130,8 +135,8 @@ export class EarlierOutputs {
   }
 
   /**
-   * Warns if earlier outputs were left out, because the program may need one, such as a checkpoint. The text is the
-   * same for all jobs, so a batch prints it once.
+   * Warns if earlier outputs were left out of the job's inputs, because the program may need one, such as a checkpoint.
+   * The text is the same for all jobs, so a batch prints it once.
    */
   get warnings(): string[] {
     if (!this.#hasLeftOut) return [];
@@ -148,7 +153,8 @@ export class EarlierOutputs {
 }
 
 /**
- * Whether a line matches the file. The backup of an output matches too, because it keeps the output's size and time.
+ * Whether a line of the output record matches the file. The backup of an output matches too, because it keeps the
+ * output's size and time.
  */
 function isRecorded(lines: ReadonlySet<string>, work: Work, name: string, stats: BigIntStats): boolean {
   const names = isBackup(name) ? [name, nameBeforeBackup(name)] : [name];

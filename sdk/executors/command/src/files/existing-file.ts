@@ -45,8 +45,9 @@ export function decideReplacement(existing: ExistingFile, output: NewOutput, rul
   const inputs = inputsExtendedBy(existing.path, rules);
   // A file that is named after an input, or is read-only, may be the owner's own file and not an earlier output.
   const isProtected = inputs.length > 0 || isReadOnly(existing);
-  // An identical protected file keeps its inode, because a database may have its empty log open. Other identical files
-  // are replaced if the task allows it, so that `make` sees the new time.
+  // If the existing file equals the output but may be the owner's own, keep it, because a database may have that file
+  // open as its empty log. Replace other identical files if the task allows it, so that `make` sees a new modification
+  // time.
   if (existing.hasSameBytes) return { action: isProtected || rules.replace === false ? 'keep' : 'replace' };
   const database = inputs.find((input) => COMPANION_SUFFIXES.includes(existing.path.slice(input.length)));
   if (database !== undefined)
@@ -72,7 +73,8 @@ export function stemOf(path: string, rules: ReplaceRules): string {
  * folder.
  */
 export function narrowedMode(mode: number, replaced: number, isSameGroup: boolean): number {
-  // If the group differs, a user may move between the classes "group" and "others", so keep only the rights of both.
+  // If the output has another group than the replaced file, a user may change between "group" and "others". So keep
+  // only the rights that the replaced file gave to both classes.
   const rights = isSameGroup ? replaced & 0o077 : ((replaced >> 3) & replaced & 0o7) * 0o011;
   const executeForReaders = (rights & 0o044) >> 2;
   return mode & (0o700 | rights | executeForReaders);

@@ -5,7 +5,10 @@ import { realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { throwIfDiskError } from '@reelhost/daemon/internal';
 
-/** The path of the only input, which is empty without one, or the files and folders that `inputs` names. */
+/**
+ * What identifies a job's inputs: either the path of its single input file (empty if it has none), or the set of files
+ * and folders from the task's `inputs` arguments.
+ */
 export type InputGuard = string | InputSet;
 
 export interface InputSet {
@@ -28,7 +31,8 @@ export async function inputSetOf(guard: InputGuard): Promise<InputSet> {
   return {
     paths: new Set(real && folder ? [real, join(folder, basename(guard))] : []),
     has(_real, stats) {
-      // The program has read its input, so an error of the input's disk matters only if an output would replace a file.
+      // Report a disk error on the input only if the output would replace a file, because the program has already read
+      // its input.
       if (stats.isFile()) throwIfDiskError(failure);
       return input?.dev === stats.dev && input.ino === stats.ino;
     },

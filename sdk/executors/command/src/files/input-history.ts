@@ -1,4 +1,7 @@
-/** Remembers what a task's latest jobs found under their input paths. It survives a restart, and never fails a job. */
+/**
+ * Remembers what a task's latest jobs found under their input paths. The history survives a restart, and its errors
+ * never fail a job.
+ */
 import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { writeWhole } from '@reelhost/daemon/whole-file';
@@ -28,13 +31,14 @@ export class InputHistory {
 
   /**
    * Records the digest that a scan has found under `path`.
-   * @param dateChange called only after a change; it may return a later time for it than that of the last sighting
+   * @param dateChange called only if the digest has changed; returns the time of that change, which is used if it is
+   *   later than the previous scan
    * @returns a time at or after which the path has changed, or 0
    */
   async note(path: string, digest: string, seenAt: number, dateChange: () => Promise<number>): Promise<number> {
     const dated = (this.#sightingOf(path)?.digest ?? digest) === digest ? 0 : await dateChange();
     const last = this.#sightingOf(path) ?? { digest, seenAt, changedAt: 0 };
-    // Scans run side by side, so an earlier one may end later.
+    // Order the two scan results by time, because scans run in parallel and an earlier one may end later.
     const [older, newer] = seenAt < last.seenAt ? [{ digest, seenAt }, last] : [last, { digest, seenAt }];
     const changedAt = last.digest === digest ? last.changedAt : Math.max(last.changedAt, older.seenAt, dated);
     this.#sightings.delete(path);
@@ -53,7 +57,10 @@ export class InputHistory {
     }
   }
 
-  /** Ignores a sighting in the future, which would make every job warn after the clock was set back. */
+  /**
+   * Returns the last scan result for a path. It ignores a result that is dated in the future, which would make every
+   * job warn of changed inputs after the clock was set back.
+   */
   #sightingOf(path: string): Sighting | undefined {
     const sighting = this.#sightings.get(path);
     return sighting && sighting.seenAt <= Date.now() ? sighting : undefined;

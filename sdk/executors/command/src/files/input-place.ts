@@ -5,9 +5,12 @@ import { isWithin } from '@reelhost/daemon/internal';
 
 /** A path that the user has named, with its `..` resolved. */
 export interface WrittenPath {
-  /** A path to the same entry without `..`. It keeps every link, except those that a `..` stepped out of. */
+  /** A path to the same entry without `..`. Its links stay unresolved, except where the user wrote `link/..`. */
   readonly written: string;
-  /** The linked folders that a `..` stepped out of, and their parent folders. */
+  /**
+   * The links to folders that a `..` follows in the user's path, as in `link/..`, and the parent folders of those
+   * links.
+   */
   readonly left: readonly string[];
 }
 
@@ -30,11 +33,12 @@ export async function withoutDots(path: string): Promise<WrittenPath> {
 
 /**
  * Returns the absolute path that determines an input's position among the others. A link keeps its own name and
- * position, because that is how the other inputs refer to it. Two kinds of links are resolved: those that a `..` steps
- * out of, and those that are only another way to the working directory.
+ * position, because that is how the other inputs refer to it. Only two kinds of links are resolved: a link that is
+ * followed by `..`, and a link that is just another path to the working directory.
  * @param written the result of {@link withoutDots}
  * @param cwd a real path
- * @param resolved the `left` folders of all the job's paths, so that `link/a` finds `link/../b` as `../b`
+ * @param resolved `WrittenPath.left` of all the job's paths. If a job names `link/a` and `link/../b`, both are
+ *   resolved, so that the first can refer to the second as `../b`
  */
 export async function placeOf(written: string, cwd: string, resolved: ReadonlySet<string>): Promise<string> {
   let shared = written;

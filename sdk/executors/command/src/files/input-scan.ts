@@ -44,7 +44,7 @@ export interface FoundInputs {
   readonly folders: string[];
   readonly files: readonly FoundFile[];
   readonly named: readonly NamedPath[];
-  /** The `place` of each named path that is not inside another one. */
+  /** The position (`NamedPath.place`) of each input path that the user has named, unless it lies inside another one. */
   readonly places: readonly string[];
   /** The real paths of the output records (earlier-outputs.ts) that the scan found. */
   readonly records: readonly string[];
@@ -86,7 +86,7 @@ export async function scanInputs(
   return { args: Object.fromEntries(args), folders: [...folders], files: [...files.values()], named, places, records };
 }
 
-/** Returns a guard that recognizes each input file by its real path, or by its device and inode. */
+/** Returns an `InputGuard`, which recognizes each input file by its real path, or by its device and inode. */
 export function guardOf({ files, named }: FoundInputs): InputGuard {
   const known = new Set(files.flatMap(({ real, stats }) => [real, `${Number(stats.dev)} ${Number(stats.ino)}`]));
   const places = named.filter(({ real }) => known.has(real)).map(({ place }) => place);
@@ -101,7 +101,10 @@ export function inputChanged(path: string): TaskError {
   return new TaskError('input_changed', `${path} changed while it was read; try again when nothing writes to it`);
 }
 
-/** Converts the error of reading an input that existed a moment ago, so a missing file is `input_changed`. */
+/**
+ * Converts an error from reading an input into the job's error. The input existed a moment ago, so a missing file is
+ * reported as `input_changed`.
+ */
 export function readError(path: string, error: unknown): unknown {
   const { code, syscall } = error as NodeJS.ErrnoException;
   if (syscall === undefined) return error;

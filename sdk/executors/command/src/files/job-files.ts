@@ -1,4 +1,7 @@
-/** Decides which of a job's values are paths, and so what its sandbox shows. See docs/reference/task-sandbox.md. */
+/**
+ * Decides which of a job's values are paths, and so which files are visible in its sandbox. See
+ * docs/reference/task-sandbox.md.
+ */
 import { dirname } from 'node:path';
 import { placeholdersOf } from '@reelhost/daemon/command-task';
 import { isWithin, runScript, type TaskSandbox } from '@reelhost/daemon/internal';
@@ -6,7 +9,7 @@ import { TaskError } from '@reelhost/sdk';
 import { outNameOf } from './out-name.js';
 import { type InputPaths, inputPathsOf, pathOf } from './path-arguments.js';
 
-/** An empty folder for outputs inside the sandbox. Like the output folder on a fleet, it hides no input. */
+/** An empty folder for outputs inside the sandbox. It has a path of its own, so that mounting it hides no input. */
 export const OUT_FOLDER = '/reelhost/out';
 
 /** The files that a job's values expose to its sandbox. All paths are absolute. */

@@ -6,7 +6,7 @@ interface JobFacts {
   readonly task?: string;
   readonly state?: string;
   readonly parent?: unknown;
-  /** The broker omits large arguments. */
+  /** The job's arguments, unless they are so large that the broker omits them. */
   readonly args?: { readonly out?: unknown } | null;
   readonly cwd?: string;
   readonly created_at?: number | null;
@@ -36,13 +36,20 @@ export async function isFromWatch(
 
 /** The times after which a change to a job's inputs deserves a warning, in Unix milliseconds. */
 export interface InputsDue {
-  /** The job's submission, or the end of its last dependency if that is later, because it may have made the inputs. */
+  /**
+   * When the job was submitted, or when its last dependency ended if that is later, because a dependency may have
+   * written the inputs.
+   */
   readonly all: number;
   /**
-   * The `out` of each completed dependency of the same task. Such a job ran elsewhere, so it wrote nothing else here.
+   * The `out` of each completed dependency that has the job's own task. Such a dependency ran on another host, so it
+   * wrote nothing on this host but its outputs.
    */
   readonly outs: readonly string[];
-  /** Like `all`, for files outside `outs`. It uses the start of those same-task dependencies instead of their end. */
+  /**
+   * Like `all`, but for files outside `outs`. A completed dependency with the job's own task counts from its start
+   * instead of its end.
+   */
   readonly others: number;
 }
 

@@ -4,7 +4,9 @@ import { dirname } from 'node:path';
 
 const NOT_PLAIN = /^[.-]|[^\p{L}\p{M}\p{N}_.-]/u;
 const EXTENSION = /(?:\.[\p{L}\p{M}\p{N}_-]{1,16}){1,2}$/u;
-/** The longest plain name. It leaves space for the suffixes that a program adds. */
+/**
+ * The longest name of `out` that is sent to a runner unchanged. It leaves space for the suffixes that a program adds.
+ */
 const MAX_OUT_BYTES = 200;
 
 /** Returns the folder that receives the outputs, which is `out` itself if that ends with a slash. */
@@ -12,20 +14,25 @@ export function outFolderOf(out: string): string {
   return dirname(`${out}name`);
 }
 
-/** Returns the prefix of each output's name, which is empty if `out` ends with a slash. */
+/**
+ * Returns the last component of `out`, with which each output's name begins. It is empty if `out` ends with a slash.
+ */
 export function outNameOf(out: string): string {
   return out.slice(out.lastIndexOf('/') + 1);
 }
 
-/** Returns the name of `out` on the runner. A plain name is kept, because a program may write it into a playlist. */
+/**
+ * Returns the name that `out` has on the runner. Only a long name or one with special characters is replaced by an
+ * alias, because a program may write the name into a playlist.
+ */
 export function plainName(name: string): string {
   const alias = aliasOf(name);
   return alias === undefined ? name : alias + extensionOf(name);
 }
 
 /**
- * Returns the alias of a name, or undefined if it is plain. No file contains an alias by chance, and no format escapes
- * it.
+ * Returns the alias that replaces a long name or one with special characters, or else undefined. The alias is a hash,
+ * so no file contains it by chance, and no file format escapes it.
  */
 export function aliasOf(name: string): string | undefined {
   if (!NOT_PLAIN.test(name) && Buffer.byteLength(name) <= MAX_OUT_BYTES) return undefined;

@@ -1,6 +1,7 @@
 /**
- * Moves finished outputs into the real folder, as `decideReplacement` decides. Only a backup lists that folder, so the
- * usual cost does not grow with the files that are there. Order of events: `plan`, which changes nothing → `apply`.
+ * Moves finished outputs from the staging folder into the output folder, as `decideReplacement` decides. The output
+ * folder is listed only to make a backup, so the usual cost does not grow with the number of its files. Order of
+ * events: `plan`, which changes nothing → `apply`.
  */
 import type { Stats } from 'node:fs';
 import { chmod, lchown, lstat, readdir } from 'node:fs/promises';
@@ -18,11 +19,11 @@ export interface Places {
 
 /** The planned move of a file, or of a new folder with all its content. */
 export interface Move {
-  /** The output's path below both folders, with a leading slash. */
+  /** The output's path relative to the staging folder and to the output folder, with a leading slash. */
   readonly name: string;
   readonly action: 'create' | 'keep' | 'replace' | 'replaceAndWarn' | 'backUp';
   readonly existing: Stats | undefined;
-  /** The last name of the existing file's backup, once that is made. */
+  /** The file name of the existing file's backup, once the backup is made. */
   readonly backup?: string | undefined;
 }
 
@@ -44,7 +45,7 @@ export class OutputMoves {
   }
 
   /**
-   * Carries out the moves, and plans one again if another process has taken its name meanwhile.
+   * Carries out the moves. A move is planned again if another process has created its target meanwhile.
    * @returns the moves that were made
    */
   async apply(moves: readonly Move[]): Promise<Move[]> {
@@ -61,7 +62,8 @@ export class OutputMoves {
     const names = moves.filter(({ action }) => action === 'backUp').map(({ name }) => name);
     const paths = names.map((name) => this.places.to + name);
     const stems = names.map((name) => stemOf(this.folder + name, this.rules));
-    // A script may read several outputs, or a folder of them, with a pattern that must not match their backups.
+    // Tell `keepBackups` whether there are several outputs, or a folder of them, because a script may read those with a
+    // pattern that must not match their backups.
     const areParts = moves.length > 1 || names.some((name) => dirname(name) !== '/');
     const backups = (await keepBackups(paths, stems, areParts)).map((path) => basename(path));
     return moves.map((move) => (move.action === 'backUp' ? { ...move, backup: backups.shift() } : move));
@@ -84,7 +86,8 @@ export class OutputMoves {
   }
 
   /**
-   * The check and the rename are two steps, so a file that another program writes between them is replaced unnoticed.
+   * Carries out one move. Checking the target and renaming are two steps, so a file that another program writes between
+   * them is replaced unnoticed.
    * @returns false if the name is no longer free
    */
   async #tryMove({ name, action, existing }: Move): Promise<boolean> {
@@ -121,9 +124,9 @@ async function limitAccess(output: string, replaced: Stats): Promise<void> {
   // This may fail, because only a member of a group can give a file to it.
   await lchown(output, -1, replaced.gid).catch(() => undefined);
   const { mode, gid } = await lstat(output);
-  // The new group must gain no rights from the change, because the replaced file's group bits may be an ACL's mask.
+  // Give the output's new group no additional rights, because the replaced file's group bits may be an ACL's mask.
   const own = narrowedMode(mode, made.mode, gid === made.gid);
   const narrowed = narrowedMode(own, replaced.mode, gid === replaced.gid);
-  // Some file systems have no modes.
+  // Ignore a failure other than a disk error, because some file systems have no permission modes.
   if (narrowed !== (mode & 0o777)) await chmod(output, narrowed).catch(throwIfDiskError);
 }

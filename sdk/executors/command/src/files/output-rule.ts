@@ -20,8 +20,8 @@ export interface Written extends TreeEntry {
 }
 
 /**
- * Sorts a folder's entries into outputs and others, ordered by name, and follows no link. Of a folder that does not
- * match `out`, `others` lists only the top.
+ * Sorts a folder's entries into outputs and others, ordered by name, and follows no link. For a folder that does not
+ * match `out`, `others` lists the folder but not its content.
  * @throws TaskError `invalid_output`, `output_too_large`
  */
 export async function sortOutputs(
@@ -55,12 +55,15 @@ export async function sortOutputs(
 
 /** The files that a successful program has written. */
 export interface RunFiles {
-  /** The last name of `out`. Undefined if the job was given none. */
+  /** The last path component of `out`. Undefined if the job has no `out`. */
   readonly out: string | undefined;
   readonly hasOutputs: boolean;
   /** A {@link shortList} of what is not delivered: other files, and changes to inputs. */
   readonly leftovers: readonly string[];
-  /** A {@link shortList} of undelivered files that lie far from the job's files, and so never count as its result. */
+  /**
+   * A {@link shortList} of undelivered files that are unlikely to be the job's result, such as those elsewhere in the
+   * home folder. They only cause a warning.
+   */
   readonly strays?: readonly string[];
 }
 
@@ -97,7 +100,7 @@ function fixFor(out: string, leftovers: readonly string[]): string {
   return `give the program "{out}" as its output, or let a script copy the result there`;
 }
 
-/** Returns the first names of a list, followed by the number of the others. */
+/** Returns the first names of a list, followed by a count of the omitted names. */
 export function shortList(names: readonly string[], shown = MAX_NAMES_SHOWN): string[] {
   const more = names.length - shown;
   return more > 0 ? [...names.slice(0, shown), `and ${more} more`] : [...names];

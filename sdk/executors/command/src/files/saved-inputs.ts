@@ -1,7 +1,7 @@
 /**
  * Finds when a job's inputs last changed, so that a batch does not silently mix two versions. A file's change time
- * reveals any way of saving it. The input history reveals changes that leave no such time: a removed file, or a swapped
- * folder or link.
+ * reveals any way of saving it. The history of earlier scans (input-history.ts) reveals changes that leave no change
+ * time: a removed file, or a swapped folder or link.
  */
 import { createHash } from 'node:crypto';
 import { lstat, realpath } from 'node:fs/promises';
@@ -23,7 +23,7 @@ export interface SeenInputs {
   readonly task: string;
   readonly out: string | undefined;
   readonly files: readonly SeenFile[];
-  /** The named paths that are not inside another one. */
+  /** The input paths that the user has named, except those that lie inside another one. */
   readonly places: readonly string[];
   /** The paths of the output records (earlier-outputs.ts) in the input folders. */
   readonly records: readonly string[];
@@ -76,8 +76,8 @@ function digestOf(files: readonly SeenFile[]): string {
 }
 
 /**
- * Returns when the named path or a folder in it last changed. It skips the output folder and its parents, which change
- * with deliveries.
+ * Returns when the input path `place`, or a folder in it, last changed. It skips the output folder and its parents,
+ * because delivering outputs changes those.
  */
 async function lastMove(place: string, files: readonly SeenFile[], outFolder: string | undefined): Promise<number> {
   const folders = files.map(({ real }) => dirname(real)).filter((folder) => isWithin(folder, place));
@@ -89,7 +89,9 @@ async function lastMove(place: string, files: readonly SeenFile[], outFolder: st
   return latest;
 }
 
-/** Returns 0 for a time in the future, which comes from another clock, such as a file server's. */
+/**
+ * Returns the time as a number, or 0 if it is in the future and so comes from another clock, such as a file server's.
+ */
 function pastTime(ms = 0n): number {
   return ms > Date.now() ? 0 : Number(ms);
 }

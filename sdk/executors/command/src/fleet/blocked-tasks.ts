@@ -1,16 +1,18 @@
 /**
  * Tracks which offered tasks could not start now, so that the gateway sends their jobs to other hosts. A task is
- * blocked while one of its jobs waits. If that job leaves the host while it waits for a slot, a resource or the queue,
- * the task stays blocked until its blocker changes or a time limit passes.
+ * blocked while one of its jobs waits. If that job leaves the host while it waits for a slot, a resource or space in
+ * the queue, the task stays blocked until whatever blocked the job changes, or a time limit passes.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { BrokerClient } from '@reelhost/sdk';
 import { fieldsOf } from './task-op.js';
 
 const POLL_EVERY_MS = 1_000;
-/** How long a task stays blocked after its job has left, if its blocker does not change. */
+/**
+ * How long a task stays blocked after its waiting job has left this host, if whatever blocked the job does not change.
+ */
 const LONGEST_BLOCK_MS = 600_000;
-/** The time limit for a blocker that cannot be watched, such as a full queue. */
+/** How long a task stays blocked by something whose changes cannot be watched, such as a full queue. */
 const UNWATCHED_BLOCK_MS = 30_000;
 /**
  * The reasons for waiting that keep a task blocked after its job has left. With other reasons, such as a pause or a
@@ -30,7 +32,7 @@ export interface Block {
 }
 
 export class BlockedTasks {
-  /** The task of each block. */
+  /** The task that each waiting job blocks. */
   readonly #blocks = new Map<object, string>();
   readonly #lingering = new Set<string>();
 
@@ -79,8 +81,8 @@ export class BlockedTasks {
   }
 
   /**
-   * Returns a text that changes when the blocker does. It is empty for a blocker that cannot be watched, and undefined
-   * if there is no blocker.
+   * Returns a fingerprint of whatever blocks the task, so that a change can be detected. It is empty if the blocker
+   * cannot be watched, and undefined if nothing blocks the task.
    */
   async #blockerOf(task: string, { reason, resources: names }: Waiting): Promise<string | undefined> {
     const inspect = async (what: 'runtimes' | 'resources'): Promise<unknown> =>

@@ -1,6 +1,6 @@
 /**
  * Records on which runners a task's latest jobs have failed. The record survives a standby or a restart of the sender,
- * and never fails a job.
+ * and its errors never fail a job.
  */
 import { hash } from 'node:crypto';
 import { appendFileSync, mkdirSync, readFileSync } from 'node:fs';
@@ -52,6 +52,6 @@ function tolerate(action: () => unknown): void {
   try {
     action();
   } catch {
-    // Without its line, a retry may go to any runner.
+    // Ignore the error. If the failure is not recorded, a retry may simply go to any runner.
   }
 }

@@ -15,8 +15,8 @@ export async function fingerprintInputs(folder: string): Promise<InputFingerprin
 }
 
 /**
- * Lists the added and the changed paths. Of a new folder, `added` lists only the top. A removed input is in neither
- * list, because no result is lost with it.
+ * Lists the added and the changed paths. For a new folder, `added` lists the folder but not its content. A removed
+ * input is in neither list, because no result is lost with it.
  */
 export async function changesIn(
   folder: string,
@@ -32,7 +32,10 @@ export async function changesIn(
   return { added: added.sort(), changed: changed.sort() };
 }
 
-/** Omits the inode's change time, which also changes when a program only makes a hard link to its input. */
+/**
+ * Returns a file's fingerprint. It omits the inode's change time, which also changes when a program only makes a hard
+ * link to its input.
+ */
 function fingerprintOf(stats: Stats): string {
   return stats.isDirectory() ? 'folder' : `${stats.ino} ${stats.size} ${stats.mtimeMs}`;
 }

@@ -1,10 +1,12 @@
-/** Decides whether the end of an offered task is its answer to the sender, or a fault of this host. */
+/**
+ * Decides whether an offered task's outcome is passed to the sender as its result, or counts as a fault of this host.
+ */
 import { type JobOutcome, TaskError } from '@reelhost/sdk';
 import { fieldsOf, type TaskReply } from './task-op.js';
 
 /**
  * Converts the task's outcome into fields of the reply.
- * @throws TaskError if the outcome says nothing about the input, so that the work moves to another host
+ * @throws TaskError if this host and not the job's input has caused the outcome, so that the work moves to another host
  */
 export function endOf(outcome: JobOutcome): Partial<TaskReply> {
   if (outcome.state === 'completed') {

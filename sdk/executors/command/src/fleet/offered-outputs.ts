@@ -20,8 +20,8 @@ export interface RunPlace {
   /** The folder of `out`. */
   readonly outDir: string;
   /**
-   * The working directory. It is not `outDir`, because the sender chooses `out`, and programs load code and settings
-   * from their working directory.
+   * The working directory. It differs from `outDir`, because the sender chooses the name of `out`, and programs load
+   * code and settings from their working directory.
    */
   readonly cwd: string;
 }
@@ -51,7 +51,8 @@ export async function collectOutputs(
 }
 
 /**
- * Collects the task's warnings, the end of its standard error, and its standard output if the outcome has only a part.
+ * Collects the task's warnings, the end of its standard error, and its standard output if the job's outcome holds only
+ * a part of that output.
  */
 export async function collectStreams(
   { sessionDir, home }: RunPlace,
@@ -81,8 +82,8 @@ export async function collectStreams(
 }
 
 /**
- * Removes the input copies and flushes the run's folder. A session survives a reboot, and the task's executor need not
- * have flushed its files.
+ * Removes the input copies and flushes the run's folder. A session survives a reboot, and the task's executor may not
+ * have flushed the files that it wrote.
  */
 export async function flushRun({ sessionDir, home }: RunPlace): Promise<void> {
   await removeTree(copyFolderIn(sessionDir, home));

@@ -1,6 +1,7 @@
 /**
  * Runs one op `task.NAME` on the offering host: checks what the gateway asks for, runs the task, and lists its outputs.
- * The task is a step of the op, so the broker ends it whenever the op ends: by a cancel, a hand-back or a crash.
+ * The task is a step of the op, so the broker ends the task whenever the op ends, whether by a cancel, a hand-back or a
+ * crash.
  */
 import { join } from 'node:path';
 import { fullDiskCode, type Offer, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
@@ -68,11 +69,11 @@ export async function runOffered(
       cwd: inputs.cwd ?? place.cwd,
       parent: job.jobId,
       step: offer.task,
-      // A retry here would find the failed attempt's files. The sender's retry gets an empty folder.
+      // Do not retry on this host, where the failed attempt's files remain. A retry by the sender gets an empty folder.
       retries: 0,
       timeoutMs: Number.POSITIVE_INFINITY,
     });
-    // A program that starts among its inputs also writes there.
+    // If the program starts among its inputs, it may write there too, so watch the size of the run's whole folder.
     const watched = inputs.cwd === undefined ? written : join(sessionDir, home);
     const outcome = await awaitStep(client, step, job, watched, inputs.widen(bounds), blocked.watch(offer.task));
     const end = endOf(outcome);

@@ -1,6 +1,6 @@
 /**
- * Sends the jobs of a task with `gateway` to hosts that run them. The engine client decides where a job goes, from the
- * job's record (`TaskJob`).
+ * Sends the jobs of a task with `gateway` to hosts that run them. The engine client decides where a job goes, from what
+ * its `TaskJob` object has recorded about the job so far.
  */
 import { once } from 'node:events';
 import { type Engine, type MediaSession, OpFailed, type WorkOptions } from '@reelhost/engine';
@@ -10,17 +10,17 @@ import { FailedRunners, MAX_REMEMBERED } from './failed-runners.js';
 import type { SentOutput } from './sent-output.js';
 import { CANNOT_START, type TaskReply } from './task-op.js';
 
-/** A job waits for a host as it would for a local executor: until its own timeout. */
+/** A limit that is in effect endless, so that a job waits for a host until the job's own timeout. */
 const WAIT_FOR_HOST_SEC = 10 * 365 * 86_400;
 const NO_TURN: TaskJob['takeTurn'] = async () => undefined;
 
-/** What a job does on whichever host has it. */
+/** The steps that a job performs in its session, on whichever host runs it. */
 export interface RemoteRun {
   readonly op: string;
   readonly options: Pick<WorkOptions, 'name' | 'requires' | 'maxOutputBytes'>;
   readonly output: SentOutput;
   engine(): Engine;
-  /** Stages the inputs. A session that moves to another host replays this by itself. */
+  /** Stages the inputs. If the session moves to another host, the engine client repeats the staging by itself. */
   stage(session: MediaSession): Promise<unknown>;
   run(session: MediaSession): Promise<TaskReply>;
   fetch(session: MediaSession, reply: TaskReply): Promise<void>;
@@ -37,7 +37,7 @@ class TaskFailed extends OpFailed {
 }
 
 export class Sender {
-  /** The records of failed jobs, by the id of the local job. */
+  /** The engine client's `TaskJob` object for each failed job, by the id of the local job. */
   readonly #failed = new Map<string, TaskJob>();
   #runners: FailedRunners | undefined;
   /** Resolves when the last of the jobs that must run alone has ended. */
@@ -71,7 +71,8 @@ export class Sender {
       throw new TaskError('interrupted_too_often', message, { final: true, cause: error });
     } finally {
       ended.abort();
-      // Drop the closure, because a failed job's record is kept, and would keep the list of its inputs in memory.
+      // Drop the closure, because a failed job's `TaskJob` is kept, and the closure would keep the job's input list in
+      // memory.
       task.takeTurn = NO_TURN;
     }
   }
@@ -82,7 +83,10 @@ export class Sender {
     if (this.#failed.size > MAX_REMEMBERED) this.#failed.delete(oldest);
   }
 
-  /** Waits for the earlier jobs that must run alone. This job's turn then lasts until its attempt has ended. */
+  /**
+   * Makes this job run alone: waits for the earlier jobs that must run alone, and makes later ones wait until this
+   * job's attempt has ended.
+   */
   async #takeTurn(stopped: AbortSignal, ended: AbortSignal): Promise<void> {
     const before = this.#alone;
     this.#alone = once(ended, 'abort').then(() => before);
@@ -93,14 +97,14 @@ export class Sender {
 async function runInSession(session: MediaSession, remote: RemoteRun): Promise<TaskReply> {
   const { op, output } = remote;
   await remote.stage(session);
-  // The loop repeats only after the session has moved, and the job's record limits the number of moves.
+  // The loop repeats only after the session has moved to another runner, and `TaskJob` limits the number of moves.
   for (;;) {
     const reply = await remote.run(session);
     const { sessions } = output;
     try {
       await remote.fetch(session, reply);
     } catch (error) {
-      // Run the task again, because the runner that has taken over does not have its outputs.
+      // Run the task again, because the runner that has taken over does not have the first run's outputs.
       if (output.sessions > sessions && error instanceof OpFailed) continue;
       throw error;
     }

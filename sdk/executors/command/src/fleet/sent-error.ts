@@ -26,7 +26,8 @@ export function taskErrorOf(cause: unknown, { gateway, tokenFile, maxOutputBytes
     return new TaskError(reason, `on ${host}: ${problem}${limit}`, { cause });
   }
   if (cause instanceof Refused && cause.cause === 401) {
-    // The gateway gives a reason only for a sender's token, and that reason already says what to do.
+    // The gateway explains a refusal only for a sender's token. Its explanation says what to do, so add no advice to
+    // it.
     const advice = cause.detail === undefined ? `; ${TOKEN_ADVICE}` : `: ${cause.detail}`;
     return new TaskError(cause.code, `${gateway} does not accept the token in ${tokenFile}${advice}`, { cause });
   }
@@ -37,8 +38,9 @@ export function taskErrorOf(cause: unknown, { gateway, tokenFile, maxOutputBytes
 }
 
 /**
- * Whether an error message mentions this limit. A runner's other limits have the same code, and `max_output_bytes`
- * lifts none of them. ReelBolt's protocol has no field for the limit, so this searches the text for the number.
+ * Whether a runner's error message mentions the limit `bytes`. A runner's other limits give the same error code, but
+ * raising `max_output_bytes` would not help with those. ReelBolt's protocol has no field for the limit, so this
+ * searches the text for the number.
  */
 function namesLimit(detail: string, bytes: number): boolean {
   return detail.split(/\D/).includes(String(bytes));

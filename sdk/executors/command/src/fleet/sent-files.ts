@@ -13,7 +13,7 @@ import { type InputTask, SentInputs } from './inputs/sent-inputs.js';
 import { inputName, type TaskRequest } from './task-op.js';
 
 export interface SentFiles {
-  /** The name of `file`, for the gateway's lists. */
+  /** The name of `file`, which the gateway shows in its lists of jobs. */
   readonly name: string | undefined;
   readonly request: Pick<TaskRequest, 'file' | 'inputs'>;
   readonly guard: InputGuard;
@@ -22,7 +22,7 @@ export interface SentFiles {
   readonly warnings?: readonly string[];
   /** What to add to the error of a failed program. */
   readonly failureNote?: string;
-  /** Call it when the job has ended. */
+  /** Releases the uploaded files. Call it when the job has ended. */
   release(): void;
 }
 

@@ -1,4 +1,4 @@
-/** Shows a task that runs elsewhere as the local job's own: its progress, its log, and its two streams. */
+/** Shows the progress, log, standard output and standard error of a task on another host as those of the local job. */
 import { Writable } from 'node:stream';
 import { type GatewayOutage, OutputWriter, outageReport, outputDirOf, stateDirOf } from '@reelhost/daemon/internal';
 import type { MediaSession, SessionEvent } from '@reelhost/engine';
@@ -61,8 +61,8 @@ export class SentOutput {
   }
 
   /**
-   * Fetches standard output that did not fit into the reply. Call it after the other fetches, because the output that
-   * it writes cannot be taken back.
+   * Fetches standard output that did not fit into the reply. Call it after the other fetches, because text that was
+   * added to the job's output cannot be taken back.
    */
   async fetch(session: MediaSession, { stdout }: TaskReply): Promise<void> {
     if (stdout === undefined) return;
@@ -82,7 +82,7 @@ export class SentOutput {
     const log = new StderrLog(this.job.log.info);
     log.feed(Buffer.from(stderr));
     log.end();
-    // Name the host again, because the short view of a job shows only the end of its log.
+    // Log the runner's name again, because the short view of a job shows only the end of its log.
     if (stderr !== '') this.job.log.info(`ran on ${this.host}`);
   }
 
@@ -101,7 +101,9 @@ export class SentOutput {
     this.warn(checkLeftovers({ out, hasOutputs: outputs.length > 0, leftovers: ignored }, 'fleet'));
   }
 
-  /** Stores the runner's warnings and this host's for commands such as `wait`. Call it last. */
+  /**
+   * Stores the warnings of the runner and of this host, so that commands such as `wait` can show them. Call it last.
+   */
   keepWarnings({ warnings }: TaskReply): void {
     keepWarnings(this.job, [...warnings, ...this.#warnings]);
   }
@@ -112,7 +114,8 @@ export class SentOutput {
   }
 
   /**
-   * Reports the stage `fleet` instead of the runner's stage, because `paused` would mark this job as suspended here.
+   * Reports progress under the stage `fleet`. The runner's own stage is not passed on, because its `paused` would mark
+   * the local job as suspended.
    */
   #progress(detail: string, percent?: number): void {
     this.#show({

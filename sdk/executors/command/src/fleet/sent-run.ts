@@ -1,6 +1,7 @@
 /**
  * Runs one job of a task with `gateway`: stages the files, runs the op, fetches the outputs, and only then delivers
- * them. Outputs always come from one run. If its runner is lost before all have arrived, the task runs again.
+ * them. Outputs always come from one run. If that run's runner is lost before all outputs have arrived, the task runs
+ * again.
  */
 
 import { fileErrorMessage, fullDiskCode, type GatewayContact, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
@@ -31,7 +32,10 @@ export interface SentTask extends InputTask {
   readonly maxOutputBytes: number;
   readonly replace: boolean | undefined;
   readonly sender: Sender;
-  /** Returns the contact with the gateway, which all jobs share. Call it before `engine`. */
+  /**
+   * Returns the object that tracks the gateway's last answer and its outages, which all jobs share. Call it before
+   * `engine`.
+   */
   contact(job: TaskContext): Promise<GatewayContact>;
   /** @throws TaskError `token_missing` */
   engine(): Engine;
@@ -53,13 +57,13 @@ export async function runSent(task: SentTask, args: JsonObject, job: TaskContext
   const { resultJson, error, isCommand } = await sent.catch((cause: unknown) => {
     job.signal.throwIfAborted();
     const { code, message, final } = taskErrorOf(cause, task, output.host);
-    // A dependent job must not take the missing output for an empty one.
+    // Mark standard output as unknown, so that a dependent job does not mistake the missing output for an empty one.
     throw new TaskError(code, message, { final, cause, details: { stdoutUnknown: true, sentTo: task.gateway } });
   });
   if (error === undefined) return raw(resultJson);
   const { type, message, retryable, details } = error;
-  // Name the host only in a command's error, because a program may parse an executor's own message. An older runner
-  // identifies a command only by the error's type.
+  // Add the runner's name only to the error of a command task, because a program may parse the message of another
+  // executor. An older runner sends no `isCommand`, so check the error's type too.
   const place = isCommand === true || type === 'command_failed' ? `on ${output.host}: ` : '';
   throw new TaskError(type, place + message, {
     retryable,
@@ -136,7 +140,7 @@ function readReply(answer: unknown, { maxOutputBytes }: SentTask): TaskReply {
   throw new TaskError('output_too_large', `the outputs have ${bytes} bytes, but max_output_bytes is ${maxOutputBytes}`);
 }
 
-/** Replaces the runner's alias for `out` with its real name in errors and warnings, where the alias would confuse. */
+/** Replaces the alias that `out` had on the runner with its real name in errors and warnings, which the user reads. */
 function withRealName(reply: TaskReply, out: string): TaskReply {
   const alias = aliasOf(out);
   if (alias === undefined) return reply;

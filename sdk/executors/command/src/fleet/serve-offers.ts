@@ -1,4 +1,4 @@
-/** Adds an op to the gateway's sessions for each offered task, for as long as its executor serves it. */
+/** Adds an op to the gateway's sessions for each offered task, for as long as a local executor serves that task. */
 import type { Logger } from '@reelhost/daemon';
 import { OFFERS_TASK, type Offer, offerStates, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
 import { ownVersion } from '@reelhost/daemon/own-version';
@@ -20,7 +20,10 @@ import { JOB_TYPE } from './task-op.js';
 import { matcherOf } from './text-pattern.js';
 import { untilStopped } from './until-stopped.js';
 
-/** The maximum number of a bridge's slots. An op only waits for its task, whose own limits apply. */
+/**
+ * How many ops may run at once. It equals a bridge's maximum number of slots, because an op only waits for its task,
+ * which has limits of its own.
+ */
 const MAX_OPS = 64;
 
 const OPTIONS = {
@@ -61,7 +64,7 @@ export function serveOffers(argv: readonly string[]): Promise<number> {
 /** Serves `stage`, `publish` and `close` on a host without the ffmpeg executor, which otherwise serves these ops. */
 export function serveTransfers(argv: readonly string[]): Promise<number> {
   const about = 'Moves the files of offered tasks on a host without ffmpeg.';
-  // Pins are safe, because this executor runs no program that could write through one.
+  // Allow pins, because this executor runs no program that could write to a cached source through its pin.
   const open = async (): Promise<Opened<object>> => ({
     services: { canPin: () => true },
     attributes: { onlyOfferedTasks: true, knowsPins: true },

@@ -27,7 +27,10 @@ import { SentContact } from './sent-contact.js';
 import { runSent, type SentTask } from './sent-run.js';
 import { untilStopped } from './until-stopped.js';
 
-/** Larger default inputs are not declared, because the broker refuses a task with 16 KiB of attributes. */
+/**
+ * The size limit for the default input paths that are declared to the broker, which refuses a task with 16 KiB of
+ * attributes.
+ */
 const MAX_DECLARED_BYTES = 4_096;
 
 const OPTIONS = {
@@ -43,7 +46,8 @@ const OPTIONS = {
   'ca-file': {
     value: 'FILE',
     help: 'PEM file with an additional CA',
-    // Check the file here, but return its path. It is read again later, because `join` may replace it.
+    // Validate the file here, but return its path. The file is read again later, because `reelhost join` may replace
+    // it.
     read(path: string): string {
       SESSION_OPTIONS['ca-file'].read(path);
       return path;
@@ -136,7 +140,7 @@ function serve(options: Options, log: Logger): Promise<void> {
     replace: options.replace,
     sender: new Sender(),
     contact: (job) => contact.for(job),
-    // Jobs share an engine client, so that their uploads take turns. A corrected token needs no restart.
+    // Jobs share an engine client, so that their uploads take turns. A corrected token takes effect without a restart.
     engine() {
       const token = readToken(options['token-file']);
       const access = { gateway, token, ...(org !== undefined && { orgId: org }), [CONTACT]: contact.current };
@@ -167,7 +171,10 @@ function serve(options: Options, log: Logger): Promise<void> {
   return untilStopped(executor, log, { task: name, concurrency }).finally(() => task.packCache.close());
 }
 
-/** Declares the path arguments with their defaults, so that `submit` can detect its own log among the inputs. */
+/**
+ * Returns the task's path arguments with their defaults, for the task's attributes. `submit` uses them to detect that
+ * the file into which it logs is among a job's inputs.
+ */
 function sentPathsOf({ inputs, defaults }: SentTask): JsonObject {
   const paths = ['file', ...inputs].map((name) => [name, defaults[name] ?? null] as const);
   const fits = Buffer.byteLength(JSON.stringify(paths)) <= MAX_DECLARED_BYTES;

@@ -9,11 +9,17 @@ import { checkRunning, type SessionBounds, WATCH_MS } from '@reelhost/session-op
 import type { Block } from './blocked-tasks.js';
 import { CANNOT_START, fieldsOf } from './task-op.js';
 
-/** After this time without an executor, the sender gets its job back, which then moves or waits at the gateway. */
+/**
+ * If no executor serves the task for this long, the job is handed back, and then moves to another host or waits at the
+ * gateway.
+ */
 const EXECUTOR_UNAVAILABLE_MS = 30_000;
 /** How long to wait for a cancelled step. The SDK gives a handler 10 s, and a program gets SIGKILL after 5 s. */
 const STOP_WITHIN_MS = 8_000;
-/** Limits the reason for waiting, because a gateway truncates a long detail and the sender needs its end. */
+/**
+ * The maximum length of the text that says why a job waits. A gateway truncates a long progress detail, but the sender
+ * needs the suffix that follows this text.
+ */
 const MAX_REASON_CHARS = 200;
 
 /** @throws TaskError, after it has cancelled the step */
@@ -48,18 +54,19 @@ export async function awaitStep(
     for (let next: TaskError | number = WATCH_MS; ; next = await checkRunning(folder, bounds, new Map())) {
       if (next instanceof TaskError) throw next;
       await wait(next, undefined, { signal });
-      // The task keeps running while the broker is disconnected.
+      // If the broker is disconnected, skip the inspection and keep waiting, because the task keeps running.
       const view = client.isConnected && (await client.inspect('job', { id: step.jobId }).catch(() => undefined));
       if (view) requireUninterrupted(view.data);
       const { state, waiting, suspended_since: suspendedSince } = fieldsOf(view ? view.data : {});
-      // Skip the update for a cancelled job, because its task must stay blocked after the job leaves.
+      // Do not update the block for a cancelled job, because its task must stay blocked after the job has left this
+      // host.
       if (state === 'cancelled') continue;
       const { reason, message } = fieldsOf(waiting);
       const now = awakeClock.now();
       if (reason !== 'executor') servedAt = now;
       if (now > servedAt + EXECUTOR_UNAVAILABLE_MS)
         throw new TaskError('handed_back', `no executor has served the task for ${EXECUTOR_UNAVAILABLE_MS / 1_000} s`);
-      // The gateway's timeout keeps running while the task waits or is suspended.
+      // Hand a waiting or suspended job back after half its timeout, because the gateway's timeout keeps running.
       if ((reason ?? suspendedSince) !== undefined && now > startedAt + job.timeoutMs / 2)
         throw new TaskError('handed_back', 'the task is waiting or suspended, and half of its time has passed');
       const suffix = (await block.update(fieldsOf(waiting))) ? CANNOT_START : '';

@@ -10,8 +10,8 @@ import { MAX_PACKS } from './inputs/input-list.js';
 
 export const JOB_TYPE = 'video.compile';
 /**
- * The suffix of a `waiting` report's detail if the job may move to another host. The stage alone does not show that,
- * because a running task can report it too.
+ * The suffix that a `waiting` report's detail gets if the job has not started and may move to another host. The stage
+ * `waiting` alone does not show that, because a running task can report that stage too.
  */
 export const CANNOT_START = '; the task cannot start yet';
 
@@ -19,8 +19,8 @@ export const CANNOT_START = '; the task cannot start yet';
 export const WHOLE_FOLDER = './';
 
 /**
- * The op's arguments. `file` and `out` reach a command line, so they have no character that is special to a shell, a
- * pattern or a filter.
+ * The op's arguments. `file` and `out` reach a command line, so they may contain no character that is special to a
+ * shell, a pattern or a filter.
  */
 export const TaskRequest = z.strictObject({
   file: z
@@ -38,7 +38,10 @@ export const TaskRequest = z.strictObject({
 
 const SentFile = z.object({ path: z.string(), bytes: z.int().min(0) });
 
-/** `suffix` follows the name of `out`: `.txt`, or `/pages/1.png`. A folder has no `file`. */
+/**
+ * One output of the task. `suffix` is the part of its path after `out`, such as `.txt` or `/pages/1.png`. A folder has
+ * no `file`.
+ */
 const Output = z.object({ suffix: z.string(), file: SentFile.optional() });
 
 /** The op's result. A failed task gives a reply too, because the error of an op cannot carry details. */

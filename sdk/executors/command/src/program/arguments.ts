@@ -1,4 +1,7 @@
-/** Fills a command's placeholders. A value never starts an option or is expanded. Only a list of inputs adds arguments. */
+/**
+ * Fills a command's placeholders. A value never starts an option, and is never expanded as a shell would do. Only a
+ * list of input paths can increase the number of arguments.
+ */
 import { isAbsolute } from 'node:path';
 import { type Placeholder, parseArgument, parseVariable, placeholdersOf } from '@reelhost/daemon/command-task';
 import { nearest } from '@reelhost/daemon/nearest';
@@ -41,14 +44,15 @@ export function fillArguments(
     let argument = '';
     let last: Placeholder | undefined;
     const parts = parseArgument(template);
-    // Another value could add letters to a negative number, and so make a group of options.
+    // Allow a negative number only if the argument has a single placeholder, because a second value could append
+    // letters, and so turn `-1` into a group of options.
     const isAlone = parts.filter((part) => typeof part !== 'string').length === 1;
     for (const part of parts) {
       if (typeof part !== 'string') last = part;
       const text = typeof part === 'string' ? part : textOf(part, values, directory);
       const isAllowed = isAlone && part === last && isAllowedNegative(negatives, last.name, text);
-      // This also checks literal text after an empty value. An earlier `--` is no protection, because wrappers consume
-      // it.
+      // Reject an argument that starts with `-` because of a value, even if an empty value merely exposes literal text.
+      // An earlier `--` is no protection, because wrapper programs consume it.
       if (last !== undefined && argument === '' && text.startsWith('-') && !isAllowed) {
         const fix = `write a file as "./-name", or join the value to its option in the command: --option={${last.name}}`;
         throw invalid(last, `would start an argument with "-", which the program reads as an option; ${fix}`);

@@ -8,7 +8,10 @@ import { type JobLog, type JsonObject, redactLine, type TaskContext } from '@ree
 import { alignEnd, alignStart, HeadBuffer, TailBuffer } from '@reelhost/session-ops/core/output-tail';
 import { StderrLog } from './stderr-log.js';
 
-/** How much of each stream a failure keeps. Both fit into the 16 KiB of `details` even if JSON escapes every byte. */
+/**
+ * How much of each stream a failure keeps. Both streams fit into the 16 KiB of the error's `details` even if JSON
+ * escapes every byte.
+ */
 const FAILURE_TAIL_BYTES = 1_280;
 const LINE_FEED = 10;
 
@@ -18,7 +21,7 @@ export interface CapturedJob extends TaskContext {
 }
 
 export class Capture {
-  /** The job with a log whose warnings and errors also appear in its output. */
+  /** The job, with a wrapped log that also copies warnings and errors into the job's output. */
   readonly job: CapturedJob;
   readonly #stdout: HeadBuffer;
   readonly #stdoutTail = new TailBuffer(FAILURE_TAIL_BYTES);
@@ -36,7 +39,8 @@ export class Capture {
     this.#warn = job.log.warn;
     const { maxOutputBytes, hostReserveBytes } = job.terms;
     const stateDir = stateDirOf(job.terms);
-    // Only a queued command's output is a step's value. The step of a named task gives its script the result instead.
+    // A step's standard output is the value that its script receives only if the step is a queued command. For a named
+    // task, the script receives the job's result instead.
     const maxValueBytes = isCommandTask(job.task) ? job.stepRules?.max_output_bytes : undefined;
     if (stateDir !== undefined && maxOutputBytes !== undefined)
       this.#files = new OutputWriter(outputDirOf(stateDir), job, { maxOutputBytes, maxValueBytes, hostReserveBytes });

@@ -3,9 +3,9 @@ import { type AfterPlaceholder, hasCommandOrder, outputDirOf, readOutput, stateD
 import { type Dependency, type JobOutcome, type TaskContext, TaskError } from '@reelhost/sdk';
 import { parseValues, type Values } from './arguments.js';
 
-/** Linux starts no program with a longer argument or variable. */
+/** The longest argument or environment variable with which Linux starts a program. */
 const MAX_VALUE_BYTES = 131_071;
-/** Without an exit code, these errors say that the program was never started. */
+/** The error codes which mean that a dependency's program never started, provided that the error has no exit code. */
 const START_ERRORS = ['command_failed', 'invalid_args', 'no_order', 'unsupported_op'];
 const FOREIGN_PARTS: Readonly<Record<string, string>> = {
   submitted: 'submitted that job',
@@ -60,10 +60,10 @@ async function fieldOf(from: Dependency, wanted: AfterPlaceholder): Promise<stri
   if (outcome.state !== 'completed') throw invalid(from, wanted, `is missing: that job ended as ${outcome.error.type}`);
   if (from.skipped && wanted.path[0] !== 'skipped') throw invalid(from, wanted, 'is missing: that job was skipped');
   const json = outcome.resultJson.trim();
-  // Line breaks in JSON text are only white space.
+  // Put a whole JSON result on one line. That is safe, because line breaks in JSON text are only white space.
   if (wanted.path.length === 0 && !json.startsWith('"')) return json.replace(/[\r\n]/g, ' ');
   const result = parseValues(json);
-  // The result has only the beginning of a long output.
+  // Reject a truncated `stdout` field, because a job's result holds only the beginning of a long output.
   if (wanted.path.join('.') === 'stdout' && !isWhole(result))
     throw invalid(from, wanted, 'is incomplete in the result; write {after.stdout}');
   return memberOf(result, wanted.path, from, wanted);
@@ -124,10 +124,12 @@ async function* stdoutOf(from: Dependency, wanted: AfterPlaceholder, job: TaskCo
     bytes += piece.bytes.length;
     yield piece.bytes;
   }
-  // Missing files are an error only if output is known, because a job stopped before it printed anything has none.
+  // Missing output files are an error only if the job completed or is known to have printed something. A job that was
+  // stopped before it printed anything has no such files.
   if (!isKept && (outcome.state === 'completed' || Boolean(stdout))) throw invalid(from, wanted, 'is no longer kept');
-  // Prefer the byte count to the gaps. A power cut, or a removal during this read, truncates the files without a gap,
-  // and a gap may affect only standard error.
+  // Check completeness by the result's byte count if there is one, and otherwise by the gaps that the output files
+  // record. A power cut, or a removal during this read, truncates the files without recording a gap, and a gap may
+  // affect only standard error.
   const printed = known?.['stdoutBytes'];
   if (typeof printed === 'number' ? bytes !== printed : hasGap)
     throw invalid(from, wanted, 'was not kept in full; pass so much data in a file');

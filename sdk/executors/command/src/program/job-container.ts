@@ -1,6 +1,7 @@
 /**
  * Ends the container of a job whose program is `docker run` or `podman run`.
- * Order of events: stop an earlier attempt's container → the client runs → the host ends it → stop its container.
+ * Order of events: stop an earlier attempt's container → the `docker` or `podman` client runs → the host ends the
+ * client → stop the job's container.
  */
 import {
   type ContainerRun,
@@ -14,13 +15,14 @@ import type { ChildOutcome } from '@reelhost/session-ops/process/child';
 import type { Launch } from './launch.js';
 
 /**
- * The time to save for a container without `--stop-timeout`. At a cancel, it is the client's 5 s plus Docker's 10 s.
+ * How long a container without `--stop-timeout` gets to save its work. At a cancel, this is the 5 s that the `docker`
+ * or `podman` client gets after SIGTERM, plus Docker's default of 10 s.
  */
 const SAVE_SEC = 15;
 
 /**
- * Calls `run` with the program's arguments. If the program starts a container, they include a label, and `run` also gets
- * a signal that fires once the job must end without waiting for that container.
+ * Calls `run` with the program's arguments. If the program starts a container, the arguments include a label for that
+ * container, and `run` also gets a signal that fires once the job must end without waiting for that container.
  */
 export async function withContainer<Outcome extends ChildOutcome>(
   launch: Launch,
@@ -32,14 +34,17 @@ export async function withContainer<Outcome extends ChildOutcome>(
   const id = job.stepRules?.stable_id ?? job.jobId;
   const container = containerRunOf(launch, { stateDir: stateDirOf(job.terms), kind: 'job', id });
   if (container === undefined) return run(launch.argv);
-  // Stop requests that may come before the client's 5 s have passed use the full time to save.
+  // Give the container all of SAVE_SEC in stop requests that may come before the client program has had its 5 s to
+  // exit.
   const early = { ...container, defaultStopSec: SAVE_SEC };
-  // A task that stops has a time limit, so it waits for no container, even if the job was cancelled before.
+  // `detach` ends the wait for the container when the task stops, because a stopping task has a time limit. That
+  // applies even if the job was cancelled earlier.
   const detach = new AbortController();
   const onAbort = (): void => {
     if (job.signal.aborted && (taskStopping?.aborted || job.reason === 'stopping')) detach.abort();
   };
-  // Start the container's stop timeout at once, because the task's time limit may end this process before the client.
+  // Start the container's stop timeout at once, because a stopping task's time limit may end this process before the
+  // `docker` or `podman` client has exited.
   detach.signal.addEventListener('abort', () => startStopTimeout(early));
   onAbort();
   for (const signal of [job.signal, taskStopping]) signal?.addEventListener('abort', onAbort);
@@ -50,7 +55,8 @@ export async function withContainer<Outcome extends ChildOutcome>(
     const onWait = (): void => job.log.info('waiting for its container to stop');
     const options = { detach: detach.signal, clientMs: outcome.durationMs, onWait };
     const warning = await stopContainer(detach.signal.aborted ? early : container, options);
-    // A client that obeys SIGTERM normally exits with its container.
+    // Do not warn if the task is stopping and the client program obeyed SIGTERM, because it normally exits with its
+    // container.
     const isOrderlyStop = detach.signal.aborted && outcome.killedAfterMs === undefined;
     if (warning !== undefined && !isOrderlyStop) job.log.warn(`the job has ended, but ${warning}`);
     return outcome;

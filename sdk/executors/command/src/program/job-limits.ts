@@ -8,8 +8,8 @@ import { type ProgramLimits, type ResourceBreach, resourceBounds } from '@reelho
 const GIB = 1024 ** 3;
 
 /**
- * Returns undefined if the task has no limit. In a sandbox, the defaults are half the memory and ffmpeg's process
- * limit.
+ * Returns the limits of a task's jobs, or undefined if there are none. A sandboxed task defaults to half the host's
+ * memory, and to the same process limit as ffmpeg.
  */
 export function limitsOf(
   memoryGib: number | undefined,

@@ -34,7 +34,10 @@ export function orderOf({ task, jobId, terms }: TaskContext): JobOrder | undefin
   return { ...environment, command, stdin: environment.hasStdin ? orderFile(stateDir, jobId, 'stdin') : undefined };
 }
 
-/** Returns the order's variables, without its templates. They extend `base`, except for a queued command. */
+/**
+ * Returns the environment variables of a job's order, except those that are templates. They are added to `base`, but a
+ * queued command gets only the order's variables.
+ */
 export function orderedVariables(base: Readonly<Record<string, string>>, order: JobOrder): Record<string, string> {
   const all = Object.entries({ ...(order.command === undefined && base), ...order.inherited, ...order.named });
   return Object.fromEntries(all.filter((entry): entry is [string, string] => entry[1] !== null));

@@ -63,8 +63,9 @@ function unitsOf(resource: string, { units = {} }: TaskContext): string {
 }
 
 /**
- * Extends `env` with the filled templates, and with variables such as `REELHOST_USES_GPU` for the units of `gpu`. Such
- * a variable in `env` is dropped, because it describes the job that started this host or submitted this one.
+ * Extends `env` with the filled templates, and with variables such as `REELHOST_USES_GPU` for the units of `gpu`. A
+ * `REELHOST_USES_` variable that is already in `env` is dropped, because it describes another job: one that started
+ * this host, or that submitted this job.
  * @param directory the base of `{name:path}`
  * @throws TaskError `invalid_args`
  */

@@ -2,7 +2,8 @@ import { outputDirOf, stateDirOf, writeJobWarnings } from '@reelhost/daemon/inte
 import { redactLine, type TaskContext } from '@reelhost/sdk';
 
 /**
- * Stores a successful job's warnings for `wait` and `watch`. The caller must have written them to its output already.
+ * Stores a successful job's warnings for `wait` and `watch`. The caller must already have written them to the job's
+ * output.
  */
 export function keepWarnings({ jobId, terms }: TaskContext, warnings: readonly string[]): void {
   const stateDir = stateDirOf(terms);

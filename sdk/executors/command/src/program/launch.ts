@@ -26,8 +26,8 @@ export interface CommandTemplate {
   /** The working directory. It defaults to the submitter's directory. */
   readonly workingDir: string | undefined;
   /**
-   * The directory if neither the task nor the job names one. It is recorded at the task's start, because a process that
-   * serves several tasks changes its own directory.
+   * The working directory if neither the task nor the job names one. It is recorded at the task's start, because a
+   * process that serves several tasks changes its own directory.
    */
   readonly startDir: string;
   /** The key `inputs`: the arguments whose values are paths that the program reads. */
@@ -49,7 +49,8 @@ export interface Launch {
   readonly env: Readonly<Record<string, string>>;
   readonly umask: number | undefined;
   /**
-   * The `oom_score_adj` of a queued command, or null for that of this process. By default the task's priority decides.
+   * The `oom_score_adj` of a queued command, or null to inherit this process's score. By default the task's priority
+   * decides.
    */
   readonly oomScore?: number | null;
   /** The path of the standard input, or its bytes. If undefined, the input is empty. */
@@ -71,7 +72,8 @@ const OWN_UMASK = process.umask();
 /** @throws TaskError `invalid_args`, `no_order` */
 export async function launchOf(task: CommandTemplate, env: Launch['env'], job: TaskContext): Promise<Launch> {
   const order = orderOf(job);
-  // `submit` rejects two standard inputs too, but a reload may have changed the task since.
+  // Reject a job that has a standard input from both its order and its task. `submit` checks this too, but a reload may
+  // have changed the task since.
   if (order?.stdin !== undefined && task.stdin !== undefined)
     throw new TaskError('invalid_args', TWO_INPUTS, { final: true });
   const start = order?.command === undefined ? await filledTemplate(task, job) : asOrdered(order.command);
@@ -112,7 +114,7 @@ async function filledTemplate(task: CommandTemplate, job: TaskContext): Promise<
   const argv = fillArguments(templates, values, directory, task.negatives);
   const outputs = task.outputs && fillPaths(task.outputs, values, directory, cwd);
   const words = [...argv, ...[...placeholdersOf(templates), ...Object.keys(ofJob)].map((name) => String(values[name]))];
-  // The broker has applied its own umask, but this process may have a stricter one.
+  // For another user's job, add this process's umask, which may be stricter than the umask that the broker has applied.
   const umask = job.isForeign && job.umask !== undefined ? job.umask | OWN_UMASK : job.umask;
   return { program, argv, cwd, umask, words, outputs, files };
 }

@@ -14,14 +14,21 @@ export interface FinishedRun {
   readonly isChanged: IsChanged;
 }
 
-/** After this time the job reports its flush. Flushing a whole file system also waits for other programs' data. */
+/**
+ * After this time a flush is shown in the job's progress. It can be slow, because flushing a whole file system also
+ * waits for other programs' data.
+ */
 const SHOWN_AFTER_MS = 1_000;
-/** How long a flush may go on after a stop or timeout, since the work is done. The SDK gives a stopping handler 3 s. */
+/**
+ * How long a flush may go on after a stop or timeout, so that a finished program's work is not wasted. The SDK gives a
+ * stopping handler 3 s.
+ */
 const ABORT_GRACE_MS = 2_000;
 
 /**
- * Flushes a file's data, and each folder above it in which the program could make a name, also behind links. Without
- * `-d`, the `sync` of uutils would flush all file systems and report no error.
+ * A shell script that flushes a file's data, and each parent folder in which the program could have created an entry.
+ * If the path has links, it flushes the real path's parents too. Without `-d`, the `sync` of uutils would flush all
+ * file systems and report no error.
  */
 const FLUSH_FILE = `
 [ -e "$1" ] || exit 10
@@ -39,7 +46,7 @@ for path in "$1" "$real"; do
 done
 exec sync -d "$@"`;
 const OUTPUT_PROBLEMS: Readonly<Record<number, string>> = { 10: 'ENOENT', 11: 'EACCES' };
-/** The script's exit code if the output is not a regular file, or a folder above it cannot be opened. */
+/** The exit code of FLUSH_FILE if the output is not a regular file, or a folder above it cannot be opened. */
 const NEEDS_FILE_SYSTEM = 12;
 /** A shell reports the signal N as this exit code plus N. */
 const SIGNALLED = 128;
@@ -92,7 +99,7 @@ async function flush(
     if (exitCode === 0) {
       if (!(await flushAttributes(path))) others.push(path);
     } else if (problem !== undefined) {
-      // A typo in the declaration must not cost the real output.
+      // Fall back on flushing whole file systems, so that a typo in `outputs` does not leave the real output unflushed.
       warn(`the output ${path} cannot be flushed (${problem}), so its whole file system is flushed instead`);
       others.push(path, ...words);
     } else if (exitCode === null || exitCode > SIGNALLED) {
@@ -106,8 +113,8 @@ async function flush(
 }
 
 /**
- * Flushes what `sync -d` omits: a file's mode and times, and on macOS the drive's cache. Call it only once the mount
- * has responded.
+ * Flushes what `sync -d` omits: a file's mode and times, and on macOS the drive's cache. Call it only after the file's
+ * mount has responded, because a hung mount would block the call.
  * @returns false if the file system cannot flush a single file
  */
 async function flushAttributes(path: string): Promise<boolean> {

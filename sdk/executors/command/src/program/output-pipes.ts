@@ -27,7 +27,7 @@ export interface OutputPipe {
 }
 
 type Reader = (chunk: Buffer) => void;
-/** While it returns true, no more is read, so the program blocks once its pipe is full. */
+/** While this function returns true, the pipe is not read, so the program blocks once the pipe is full. */
 type MustWait = (() => boolean) | undefined;
 
 export class PipePool {
@@ -75,7 +75,8 @@ export class PipePool {
       close: async (): Promise<boolean> => {
         closeSync(descriptor);
         const isRead = await drain();
-        // Reuse the FIFO only if it has no writer left, because that writer would reach another job's output.
+        // Reuse the FIFO only if it has no writer left, because a remaining writer would write into the next job's
+        // output.
         if (isRead) this.#free.push(fifo);
         else closeSync(fifo);
         return isRead;
@@ -97,7 +98,8 @@ async function sharedSocket(reader: Reader, mustWait: MustWait): Promise<OutputP
 }
 
 /**
- * Feeds the stream to `reader`. The returned function waits up to DRAIN_MS for its end, and returns whether it came.
+ * Feeds the stream to `reader`. The returned function waits up to DRAIN_MS for the stream to end, and returns whether
+ * it did.
  */
 function readInto(stream: Socket, reader: Reader, mustWait: MustWait): () => Promise<boolean> {
   let hasEnded = false;
@@ -111,7 +113,7 @@ function readInto(stream: Socket, reader: Reader, mustWait: MustWait): () => Pro
   return async () => {
     hasEnded = true;
     stream.resume();
-    // After a stall, timers fire before pending reads, so allow one more read.
+    // Allow one more read before giving up, because after a stall of this process, timers fire before pending reads.
     const deadline = setTimeout(() => setImmediate(() => stream.destroy()), DRAIN_MS);
     await closed;
     clearTimeout(deadline);

@@ -26,7 +26,10 @@ export interface CommandHost {
   /** Fires when the task begins to stop. */
   readonly stopping?: AbortSignal;
   nextMarker(): string;
-  /** Whether a stop signal has come from outside the host. Its sender has probably signalled the programs too. */
+  /**
+   * Whether a stop signal has come from outside the host. Whoever sent it has probably signalled the jobs' programs
+   * too.
+   */
   isShuttingDown(): boolean;
 }
 
@@ -35,13 +38,13 @@ export type ProgramOutcome = ChildOutcome & { readonly warnings: string[] };
 
 export type Ended = Extract<ChildOutcome, { kind: 'ended' }>;
 
-/** What limits and a sandbox add to a run. */
+/** The hooks through which resource limits and a sandbox change how a program is run. */
 export interface Enclosure {
   /** Returns the request fields that start this command inside the sandbox. */
   wrap?(command: readonly string[]): Partial<ChildRequest>;
-  /** Converts the wrapper's outcome into that of the program. */
+  /** Converts the outcome of the sandbox's process into the outcome of the program inside it. */
   unwrap?(outcome: Ended): Ended;
-  /** @returns a function that ends the watch */
+  /** Starts to monitor the program's use of resources. @returns a function that ends the monitoring */
   watch?(tree: ProcessTree, stop: () => void): () => void;
 }
 
@@ -69,7 +72,8 @@ export async function runProgram(
 ): Promise<ProgramOutcome> {
   const run = (argv: Launch['argv'], containerDetach?: AbortSignal): Promise<ProgramOutcome> =>
     runProcess(host, job, progress, { ...launch, argv }, readers, enclosure, containerDetach);
-  // Manage no container for a sandboxed job, because stopping one runs the job's program again, outside the sandbox.
+  // Manage no container for a sandboxed job, because stopping a container would run the job's `docker` or `podman`
+  // again, outside the sandbox.
   return enclosure.wrap === undefined ? withContainer(launch, job, progress, host.stopping, run) : run(launch.argv);
 }
 
@@ -115,11 +119,12 @@ async function runProcess(
     marker: host.nextMarker(),
     stdio: { stdin: stdin?.fd, outputs: stdout && [stdout.descriptor, (stderr ?? stdout).descriptor] },
     signal: job.signal,
-    // Podman's container and its monitor are in the tree. Killing them would defeat `-d`, `--stop-timeout` and `--rm`.
-    // A task that stops must kill them, because Podman has no daemon, and a service manager would kill `podman stop`.
+    // Spare Podman's container and its monitor process, which are in the process tree, because killing them would
+    // defeat `-d`, `--stop-timeout` and `--rm`. When the task stops they must be killed after all, because Podman has
+    // no daemon, and a service manager would kill `podman stop`.
     sparesDaemonsUntil: containerDetach,
-    // Only the client can pass SIGTERM on to Docker's container. Podman's container may die with its client, in the
-    // middle of a save.
+    // If this process crashes, send SIGTERM to a `docker` client, because only the client can pass it on to the
+    // container. Do not do so for Podman, whose container may die with its client in the middle of a save.
     terminatesAtCrash: containerDetach !== undefined && basename(launch.program) === 'docker',
     ...wrap?.([program, ...argv]),
     get killAfterMs(): number {
@@ -143,7 +148,8 @@ async function runProcess(
       endWatch = watch?.(tree, () => stop('bound'));
       endStopSignal = host.stopSignal?.register(pid, tree, (signal) => {
         hasStopSignal = true;
-        // The program is saving, so the guardian must not add SIGTERM.
+        // The program is now saving its work, so register it again without the SIGTERM that the guard would send at a
+        // crash.
         host.guardian.watch(pid, tree.marker);
         job.log.info(`sent ${signal} to ${basename(launch.program)}, because its task is stopping (stop_signal)`);
         host.hold.exempt(tree);
@@ -178,7 +184,7 @@ async function runProcess(
   if (code !== undefined) return { kind: 'not_started', code, message: firstWords, warnings: [] };
   const warnings = warningsOf(basename(launch.program), outcome, isRead);
   for (const warning of warnings) job.log.warn(warning);
-  // A program can answer a stop signal with any exit code.
+  // Do not trust the exit code after a stop signal, because a program can answer that signal with any code.
   const isCutShort = hasStopSignal || mayHaveMetShutdown(host, launch, outcome);
   if (!isCutShort || !(await interruptIfStopping(job.signal))) return { ...outcome, warnings };
   return { ...outcome, stopped: 'aborted', warnings };

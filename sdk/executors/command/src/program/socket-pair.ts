@@ -5,7 +5,10 @@ import { connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** The path of a socket has at most 103 bytes on macOS. */
+/**
+ * The longest temporary folder that leaves space for the socket's name, because a socket's path has at most 103 bytes
+ * on macOS.
+ */
 const MAX_TMPDIR_BYTES = 70;
 
 export async function socketPair(): Promise<[Socket, Socket]> {

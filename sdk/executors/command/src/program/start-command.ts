@@ -1,6 +1,7 @@
 /**
  * Builds the command line that starts a job's program. Node blocks until a child has entered its directory and loaded
- * its program, which on a hung mount would stop all tasks. So `env` does both, where it has `-C`.
+ * its program, which on a hung mount would stop all tasks. So the `env` command enters the directory and loads the
+ * program instead, if it supports `-C`.
  */
 import { NICE, niced, runScript } from '@reelhost/daemon/internal';
 import type { Priority } from '@reelhost/session-ops/process/kernel-limits';
@@ -16,7 +17,7 @@ export interface StartCommand {
 /** A pseudo error code, which says that the working directory cannot be entered. */
 export const NO_DIRECTORY = 'NO_DIRECTORY';
 const ENV = '/usr/bin/env';
-/** How `env` and `nice` exit when they cannot start the program. */
+/** The exit codes with which `env` and `nice` say that they cannot start the program, and the error code for each. */
 const FAILURES: Readonly<Record<number, string>> = { 125: NO_DIRECTORY, 126: 'EACCES', 127: 'ENOENT' };
 /**
  * Matches the start of an error of `env` or `nice`. Older GNU coreutils print their path, and all others their name.
@@ -36,8 +37,9 @@ export async function startCommand(
 ): Promise<StartCommand | undefined> {
   const entering = await enteringCommand(launch, signal);
   if (entering === undefined) return undefined;
-  // `nice` is added only if this process has a higher priority than the job, for the sake of another task. It runs
-  // before `env`, because the `nice` of uutils does not name a program that fails to start, and leaves SIGPIPE ignored.
+  // Add `nice` only if this process has a higher priority than the job, as it may when it also serves another task.
+  // `nice` runs before `env`, because the `nice` of uutils does not name a program that fails to start, and leaves
+  // SIGPIPE ignored.
   const [program, argv] =
     priority === undefined ? [entering.program, entering.argv] : niced(entering.program, entering.argv, priority);
   return { program, argv, cwd: entering.cwd, isNiced: argv !== entering.argv };
@@ -52,15 +54,20 @@ async function enteringCommand(
     const { exitCode } = await runScript('cd "$1" && { command -v "$2" || :; }', [cwd, program], signal);
     return exitCode === 0 ? { program, argv, cwd } : undefined;
   }
-  // Start such a program through `nice`, because `env` would take its name for a variable or an option.
+  // If the program's name contains `=` or is `-`, start it through `nice`, because `env` would mistake the name for a
+  // variable or an option.
   const shield = /=|^-$/.test(program) ? [NICE, '-n', '0', '--'] : [];
   return { program: ENV, argv: ['-C', cwd, '--', ...shield, program, ...argv], cwd: '/' };
 }
 
-/** Returns the error code if the run ended before its program started. `stderr` is the beginning of that stream. */
+/**
+ * Returns the error code if the run ended before its program started. `stderr` is the beginning of the run's standard
+ * error.
+ */
 export function startFailure({ program, cwd }: Launch, exitCode: number, stderr: string): string | undefined {
   const code = FAILURES[exitCode];
-  // Check which name the message has, because the program may call `env` itself, as in a `#!` line.
+  // Check that the error message names this job's program or directory, because the program may call `env` itself, as
+  // in a `#!` line.
   const name = code === NO_DIRECTORY ? cwd : program;
   const isOurs = WRAPPER_PREFIX.test(stderr);
   // Compare only the plain start of the name, because the message may escape other characters, depending on the locale.

@@ -4,10 +4,10 @@ import { stripVTControlCharacters } from 'node:util';
 
 /** How many lines are logged as they arrive. A noisy program must not rotate other jobs out of the host's log. */
 export const HEAD_LINES = 500;
-/** How many of the last lines after the head are logged when the program ends. */
+/** How many of a program's last lines, beyond the first HEAD_LINES, are logged when it ends. */
 export const TAIL_LINES = 100;
 export const MAX_LINE_CHARACTERS = 1_000;
-/** A program also counts as noisy once it has written and erased this many lines. */
+/** A program that has written and erased this many lines, as a progress bar does, also counts as noisy. */
 const MAX_WIPED_LINES = 5_000;
 const LINE_FEED = 10;
 const CARRIAGE_RETURN = 13;
@@ -53,7 +53,10 @@ export class StderrLog {
     for (const line of this.#tail) this.#log(printable(line));
   }
 
-  /** Drops and counts the lines that can be in neither head nor tail. Decoding them would slow a noisy program down. */
+  /**
+   * Drops and counts the lines that can be among neither the first nor the last lines that are logged. Decoding them
+   * would slow a noisy program down.
+   */
   #skipMiddle(chunk: Buffer): Buffer {
     if (this.#lines < HEAD_LINES && this.#wiped < MAX_WIPED_LINES) return chunk;
     let start = chunk.length;

@@ -1,7 +1,7 @@
 /**
  * Sends a task's `stop_signal`. When the task begins to stop, each job's program gets that signal once, so that it can
- * save its work. The job's other processes get none, because the program may need them for that, as a trainer needs its
- * data loaders.
+ * save its work. The job's other processes get none, because the program may need those processes while it saves, as a
+ * trainer needs its data loaders.
  */
 import { hasProcessEnded, processMark } from '@reelhost/daemon/platform';
 import { kill } from '@reelhost/session-ops/process/marker';

@@ -12,7 +12,7 @@ export class DroppedFiles {
   /** The folders in memory where a program is likely to put a result, with the prefix that names them in a warning. */
   readonly #likely = new Map<string, string>();
 
-  /** `layout` must be complete, and all paths must be real paths. */
+  /** `layout` must already have all its mounts, and all paths must be real paths. */
   constructor(
     private readonly layout: Layout,
     { file, overlays }: ShownInputs,
@@ -47,7 +47,10 @@ export class DroppedFiles {
     return results;
   }
 
-  /** Lists the other files written into the home, outside its dot folders. Of a new folder it lists only the top. */
+  /**
+   * Lists the files that the program has written into the home folder, except those in dot folders and those that
+   * `likelyResults` lists. For a new folder, it lists the folder but not its content.
+   */
   async elsewhereInHome(start: SandboxStart): Promise<string[]> {
     const { home, layout } = this;
     if (home === undefined || !this.#isInMemory(home)) return [];
@@ -67,7 +70,7 @@ export class DroppedFiles {
     return found.sort();
   }
 
-  /** Filters out hidden names if `folder` is the home, because programs keep their caches and settings there. */
+  /** Filters out hidden names if `folder` is the home folder, because programs keep their caches and settings there. */
   withoutSettings(folder: string, names: readonly string[]): string[] {
     return names.filter((name) => folder !== this.home || !name.startsWith('.'));
   }

@@ -1,8 +1,8 @@
 /**
- * Restores the entries of a granted folder that the staging folder (the stand-in) covers in the sandbox. The program
- * gets private copies of them, and read-only mounts of those that cannot be copied. Names that it may write again stay
- * hidden, because programs such as ffmpeg and mkdir refuse to overwrite them. A program can succeed without a hidden
- * file, so the job warns of such files.
+ * Makes a readable folder's entries visible again where the sandbox has mounted the staging folder (the stand-in) over
+ * that folder. The program gets private copies of the entries, and read-only mounts of those that cannot be copied.
+ * Entries that are named like outputs stay hidden, because programs such as ffmpeg and mkdir refuse to overwrite them.
+ * A program can succeed without a hidden file, so the job warns of such files.
  */
 import { createReadStream, type Dirent } from 'node:fs';
 import { readdir, readlink } from 'node:fs/promises';
@@ -15,20 +15,20 @@ import { shortList } from '../files/output-rule.js';
 import { type JobView, openExactly, pathOf, type StandIn } from './job-view.js';
 import { isCovered, PrivateCopies } from './private-copies.js';
 
-/** Each mounted entry takes a descriptor and a mount. */
+/** Limits the entries that are mounted one by one, because each takes a descriptor and a mount. */
 const MAX_MOUNTED_ENTRIES = 500;
 /**
- * Matches the statistics of x264 and x265, which are shown as links if they were not copied, for example because they
- * are too large. Nothing can be renamed over a mount, so x264 would succeed with the old file. Other files stay mounts,
- * because tar and cp -a would store a link without its data.
+ * Matches the statistics files of x264 and x265. If such a file was not copied, for example because it is too large,
+ * the program sees it as a link. Nothing can be renamed over a mount, so x264 would succeed but keep the old file.
+ * Other files are mounted, because tar and cp -a would store a link without its data.
  */
 const ENCODER_STATISTICS = /\.(?:mb|cu)tree$/;
 const SQLITE_HEADER = 'SQLite format 3\0';
 const ADVICE = 'choose another folder for out';
 
-/** All paths are real. */
+/** Describes a folder that the staging folder hides in the sandbox. All paths are real paths. */
 export interface CoverRequest {
-  /** The shown folder that is, or contains, the covered folder. */
+  /** The folder that the sandbox may read, and that is or contains the folder which the staging folder hides. */
   readonly grant: string;
   /** What the name of an output begins with. */
   readonly out: string;
@@ -44,19 +44,20 @@ export class FolderCover {
   ) {}
 
   /**
-   * Copies or mounts the covered entries. Call it after the stand-in was added to the view.
+   * Copies or mounts the entries that the staging folder hides. Call it after `JobView.addStandIn`.
    * @throws TaskError `invalid_args`
    */
   static async open(view: JobView, standIn: StandIn, request: CoverRequest): Promise<FolderCover> {
     const { folder } = standIn;
-    // A folder that only collects results stays empty, so that a script's `*.txt` finds no other job's files.
+    // If the folder only collects results, leave it empty in the sandbox, so that a script's `*.txt` finds no other
+    // job's files.
     const isRead = [request.grant, ...basesOf(request)].some((base) => isWithin(base, folder));
     const listing = isRead ? await readdir(standIn.to, { withFileTypes: true }) : [];
     const entries = listing.filter(({ name }) => isCovered(view.layout, folder, name));
     const isOwn = (name: string): boolean =>
       name.startsWith(request.out) || (isBackup(name) && name.startsWith(`.${request.out}`));
     let neighbours = entries.filter(({ name }) => !isOwn(name));
-    // Drop backups first, because each run may add some, and they must not push the folder over its limit.
+    // If there are too many entries to mount, leave out the backups first, because each run may add more of them.
     if (neighbours.length > MAX_MOUNTED_ENTRIES) neighbours = neighbours.filter(({ name }) => !isBackup(name));
     const copies = new PrivateCopies(standIn, view.layout);
     const copied = await copies.make(namesOf(neighbours), namesOf(listing));
@@ -76,7 +77,7 @@ export class FolderCover {
 
   /**
    * Warns of entries that stayed hidden, and rejects an empty output that would replace a hidden database. Call it
-   * after a success, when the stand-in holds only the outputs.
+   * after a success, when the staging folder holds only the outputs.
    * @param scratch the other names that the program has written there
    * @returns the job's warnings
    * @throws TaskError `output_blocked`
@@ -85,7 +86,8 @@ export class FolderCover {
     const { folder, from } = this.standIn;
     const written = new Set([...(await readdir(from)), ...scratch]);
     for (const name of written) {
-      // SQLite leaves an empty file where it has found no database.
+      // Look for an empty output in place of a hidden file, because SQLite leaves an empty file where it finds no
+      // database.
       const isEmptied = this.hidden.has(name) && (await entryAt(`${from}/${name}`))?.size === 0;
       if (isEmptied && (await isDatabase(`${folder}/${name}`))) {
         const problem = `an empty output cannot replace the database ${folder}/${name}, which the sandbox hides beside out`;
@@ -115,7 +117,7 @@ async function tryShow(view: JobView, folder: string, entry: Dirent): Promise<bo
     else await view.show(path, false);
     return true;
   } catch (error) {
-    // An entry that is gone is not hidden.
+    // An entry that has been removed meanwhile does not count as hidden.
     return (error as NodeJS.ErrnoException).code === 'ENOENT';
   }
 }

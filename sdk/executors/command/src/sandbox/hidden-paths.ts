@@ -8,10 +8,16 @@ const MAX_CANDIDATES = 20;
 const MAX_SHOWN = 8;
 const WITHIN_MS = 2_000;
 const ABSOLUTE_PATH = /(?<![\w./:])\/[\w.@+~-][\w./@+~-]{0,500}(?<![./])/g;
-/** How shells and `env` name a program that they cannot start, also if only its interpreter is missing. */
+/**
+ * Matches the messages in which shells and `env` name a program that they cannot start, even if only its interpreter is
+ * missing.
+ */
 const UNSTARTED =
   /(?<![\w./@+-])[\w./@+-]{1,500}(?=['’]?: (?:(?:command )?not found|cannot execute|bad interpreter|No such))/g;
-/** A shell script that touches the paths first, because a remote sender may have chosen some on a hung mount. */
+/**
+ * A shell script that accesses the paths before this process does, because a remote sender may have chosen a path on a
+ * hung mount.
+ */
 const TOUCH = 'search=$1; shift; for path do [ -e "$path" ]; PATH=$search command -v -- "$path"; done; :';
 
 export interface SearchContext {
@@ -25,8 +31,8 @@ export interface SearchContext {
 }
 
 /**
- * Lists the hidden paths in `text`. Use them only in the host's log, because they reveal which files exist. Never
- * rejects.
+ * Lists the paths in `text` that the sandbox hides. Put them only in the host's log, because they reveal which files
+ * exist. Never rejects.
  */
 export async function hiddenPathsIn(text: string, context: SearchContext, run: typeof runScript): Promise<string[]> {
   const { layout, copy } = context;

@@ -1,6 +1,7 @@
 /**
- * Finds what a program needs to start: it follows `PATH`, each link and each `#!` line. Where one of them lies in
- * `PREFIX/bin`, the program also needs that prefix's programs, libraries and data, which covers venvs, conda and nvm.
+ * Finds what a program needs to start: it follows `PATH`, each link and each `#!` line. If a file on that way lies in a
+ * folder `PREFIX/bin`, the program also needs the programs, libraries and data in `PREFIX`. This makes venvs, conda and
+ * nvm work.
  */
 import { access, constants, open } from 'node:fs/promises';
 import { basename, dirname, isAbsolute } from 'node:path';
@@ -15,9 +16,11 @@ const PACKAGES = {
 };
 
 export interface Installation {
-  /** The files and folders to show. Empty if the program was not found. */
+  /** The files and folders that must be visible in the sandbox. Empty if the program was not found. */
   readonly routes: readonly Route[];
-  /** What an owner must grant if another program starts this one. */
+  /**
+   * The paths that the task's owner must make readable in the sandbox if this program is started by another program.
+   */
   readonly needs: readonly string[];
   /** Set if the program cannot run in a sandbox because of how it is packaged. */
   readonly packaging: string | undefined;
@@ -50,7 +53,8 @@ export async function installationOf(program: string, path: string, home: string
       const isVenv = parts.some(({ real }) => real === `${prefix}/pyvenv.cfg`);
       if (isVenv) needs.push(prefix);
       else if (kind !== 'link') needs.push(...parts.map(({ real }) => real));
-      // Where a venv's path is long or has a space, pip's launchers are shell scripts that start its Python.
+      // Add the venv's Python too, because pip's launchers are shell scripts that start it if the venv's path is long
+      // or has a space.
       if (isVenv) programs.add(`${folder}/python`);
     }
   }
@@ -58,7 +62,8 @@ export async function installationOf(program: string, path: string, home: string
 }
 
 /**
- * Finds a program. It skips relative folders in `PATH`, so that a submitter's directory never decides what is shown.
+ * Finds a program. It skips relative folders in `PATH`, so that a submitter's directory never decides what is visible
+ * in the sandbox.
  */
 async function find(program: string, path: string): Promise<Route | undefined> {
   const candidates = program.includes('/') ? [program] : path.split(':').map((folder) => `${folder || '.'}/${program}`);
@@ -67,7 +72,8 @@ async function find(program: string, path: string): Promise<Route | undefined> {
       () => true,
       () => false,
     );
-    // A program that is named by its path is shown even if it is not executable, so that it fails for the true reason.
+    // A program that is named by its path is mounted even if it is not executable, so that it fails for the true
+    // reason.
     const route = isRunnable || candidate === program ? await routeOf(candidate) : undefined;
     if (route?.stats.isFile()) return route;
   }

@@ -1,4 +1,4 @@
-/** Shows a job's inputs in its sandbox, for each of the three cases of `JobFiles`. */
+/** Makes a job's inputs visible in its sandbox, for each of the three cases of `JobFiles`. */
 import type { TaskContext } from '@reelhost/sdk';
 import type { InputGuard } from '../files/input-guard.js';
 import { type JobFiles, originalsOf } from '../files/job-files.js';

@@ -16,7 +16,7 @@ import { type Pruned, prune } from './stand-in.js';
 export interface Committed extends Pruned {
   /** The folder in the sandbox that contained the names in `ignored`. */
   readonly folder: string;
-  /** What the program has written into its copies of subfolders. */
+  /** What the program has written into the sandbox's private copies of the output folder's subfolders. */
   readonly strays: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -36,7 +36,10 @@ export class JobOutputs {
     private readonly layout: Layout,
   ) {}
 
-  /** Adds the stand-in to the view. @throws TaskError `invalid_args`, `output_blocked` */
+  /**
+   * Creates the staging folder, and mounts it in the job's sandbox as the folder of `out`.
+   * @throws TaskError `invalid_args`, `output_blocked`
+   */
   static async open(view: JobView, { out, delivery, cwd, file, mayFollowLinks }: OutputRequest): Promise<JobOutputs> {
     const name = outNameOf(out.path);
     try {
@@ -73,7 +76,7 @@ export class JobOutputs {
     return { hasOutputs, ignored, folder, strays, warnings: [...unseen, ...replaced] };
   }
 
-  /** Removes the staging folder. Call it while the view is open. Never rejects. */
+  /** Removes the staging folder. Call it before the `JobView` is closed. Never rejects. */
   async discard(): Promise<void> {
     await this.delivery.discard(this.standIn.to).catch(() => undefined);
   }

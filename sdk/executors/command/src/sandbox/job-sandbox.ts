@@ -1,8 +1,8 @@
 /**
  * Builds the sandbox of one job, and never lets its program start outside.
  *
- * Order of events: `build` finds bubblewrap and what to show → `wrap` gives the command line → the program runs → after
- * a success, `deliver` moves its outputs from the stand-in to the real folder → `close`, in every case.
+ * Order of events: `build` finds bubblewrap and the paths to mount → `wrap` gives the command line → the program runs →
+ * after a success, `deliver` moves its outputs from the staging folder to the output folder → `close`, in every case.
  */
 import { diskErrorCode, fileErrorMessage, fullDiskCode, type runScript } from '@reelhost/daemon/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
@@ -31,13 +31,15 @@ import { fontPaths, type Touch } from './user-fonts.js';
 import { makeFontsWritable } from './writable-fonts.js';
 
 /**
- * The kernel's process limit only stops a fork bomb between two polls. It is higher than the task's, so that the
- * resource watch normally acts first, with an error that names `max_processes`.
+ * The kernel's process limit is this many times the task's `max_processes`, plus a few spare processes. `ResourceWatch`
+ * therefore normally acts first, with an error that names `max_processes`, and the kernel only stops a fork bomb
+ * between two of its polls.
  */
 const KERNEL_PROCESS_FACTOR = 2;
 const SPARE_PROCESSES = 16;
 /**
- * A shell script that touches the paths first, because on a hung mount a call of this process would block other jobs.
+ * A shell script that accesses the paths before this process does, because on a hung mount a system call of this
+ * process would block other jobs.
  */
 const TOUCH = 'PATH=$1 command -v -- "$2"; shift 2; for path do [ -e "$path" ]; done; :';
 
@@ -59,7 +61,7 @@ interface Parts {
   readonly inputs: ShownInputs;
   readonly outputs: JobOutputs | undefined;
   readonly dropped: DroppedFiles;
-  /** The size of the fonts' copies, which do not count towards the job's memory. */
+  /** The total size of the font files that were copied into the sandbox. They do not count towards the job's memory. */
   readonly fontBytes: number;
 }
 
@@ -150,7 +152,9 @@ export class JobSandbox {
     return this.#start.isBuilt;
   }
 
-  /** Whether the program has not started, and a new sandbox may succeed because this one's files have changed. */
+  /**
+   * Whether the program has not started and a file to be mounted has been replaced, so that a new sandbox may succeed.
+   */
   async isOutdated(): Promise<boolean> {
     return !this.isBuilt && (await this.parts.view.isOutdated());
   }
@@ -189,7 +193,7 @@ export class JobSandbox {
     return `the sandbox hides ${hidden.join(', ')}; if the program itself needs that, add it to sandbox = { read = […] }`;
   }
 
-  /** Returns clauses for `doctor` about what the sandbox shows and hides. */
+  /** Returns phrases for the output of `reelhost doctor` that say which paths the sandbox shows and hides. */
   survey(): Promise<string[]> {
     return surveyOf(this.parts.common, this.parts.env['PATH'] ?? '');
   }

@@ -1,7 +1,7 @@
 /**
- * Adds one job's paths to its task's view: its inputs, its working directory, and the stand-in, which is the staging
- * folder mounted in place of the folder of `out`. Others may write to those folders, so each file is opened first, and
- * bubblewrap mounts the open file.
+ * Adds one job's paths to the files that its task's sandbox shows (the view): the job's inputs, its working directory,
+ * and the stand-in. The stand-in is the staging folder, mounted in place of the folder of `out`. Other users may write
+ * to those folders, so each file is opened first, and bubblewrap mounts the open file.
  */
 import { access, constants, type FileHandle, open, readlink } from 'node:fs/promises';
 import { isWithin, throwIfDiskError } from '@reelhost/daemon/internal';
@@ -22,24 +22,24 @@ export const ORIGINALS = '/reelhost/originals';
  * The mounted staging folder. `from` and `to` go through descriptors, so no rename in the folder of `out` breaks them.
  */
 export interface StandIn extends Places {
-  /** The real path of the stand-in when the job started. */
+  /** The real path of the staging folder when the job started. */
   readonly path: string;
-  /** The path at which the program sees the stand-in. */
+  /** The path at which the program sees the staging folder. */
   readonly folder: string;
 }
 
 export class JobView {
   /** The open files that bubblewrap receives, as the descriptors from `SANDBOX_FDS.files` on. */
   readonly handles: FileHandle[] = [];
-  /** The real folder of `out`, which the sandbox must not get. */
+  /** A handle on the real folder of `out`. It must never be passed to the sandbox. */
   #outFolder: FileHandle | undefined;
   readonly #sources = new Map<FileHandle, string>();
 
   constructor(readonly layout: Layout) {}
 
   /**
-   * Shows a single input file.
-   * @param mayFollowLinks false for a file that a watch has found, which had no link in its path then
+   * Mounts a single input file in the sandbox.
+   * @param mayFollowLinks false for a file that a watch has found, because its path had no link when the watch found it
    * @returns the file's real path
    * @throws TaskError `invalid_args`
    */
@@ -51,7 +51,7 @@ export class JobView {
   }
 
   /**
-   * Recreates the links in an input's path inside the sandbox, but does not show the input yet.
+   * Recreates the links in an input's path inside the sandbox, but does not mount the input yet.
    * @throws TaskError `invalid_args`
    */
   async follow(path: string, mayFollowLinks: () => Promise<boolean>): Promise<Route> {
@@ -62,24 +62,27 @@ export class JobView {
     return route;
   }
 
-  /** Shows a real path, read-only. Call it once for each path. @throws TaskError `invalid_args` */
+  /** Mounts a real path in the sandbox, read-only. Call it once for each path. @throws TaskError `invalid_args` */
   async show(real: string, mustBeFile: boolean, path = real): Promise<void> {
     if (!(await this.#pin(real, real, 'shown', mustBeFile))) throw swapped(path, 'show it');
   }
 
-  /** Shows a real file in a writable folder as a link, which the program can replace. @throws TaskError `invalid_args` */
+  /**
+   * Makes a file appear in a writable folder of the sandbox as a link, which the program can replace.
+   * @throws TaskError `invalid_args`
+   */
   async showBehindLink(real: string): Promise<void> {
     if (!(await this.#pin(real, ORIGINALS + real, 'shown', true))) throw swapped(real, 'show it');
     this.layout.lead({ links: [{ path: real, target: ORIGINALS + real }], detours: [] });
   }
 
-  /** Shows a real folder under an overlay, so that the program can write there without changing the folder. */
+  /** Mounts a real folder under an overlay, so that the program can write there without changing the folder. */
   addOverlay(path: string): void {
     const words = ['--overlay-src', path, '--tmp-overlay', path];
     this.layout.mount({ path, kind: 'shown', words, isPinned: true, isOverlay: true });
   }
 
-  /** Shows the folder with an offered job's copies of its inputs, writable. @throws TaskError `invalid_args` */
+  /** Mounts the folder with an offered job's copies of its inputs as writable. @throws TaskError `invalid_args` */
   async addCopy(folder: string): Promise<void> {
     const route = await strictRouteOf(folder);
     if (route === undefined || !(await this.#pin(route.real, route.real, 'standIn', false)))
@@ -88,9 +91,9 @@ export class JobView {
   }
 
   /**
-   * Mounts `standIn` in place of the folder of `out`.
+   * Mounts the staging folder `standIn` in place of the folder of `out`.
    * @param mayFollowLinks false for the results of a watch, whose folder had no link in its path
-   * @param at a different mount point for the stand-in
+   * @param at a different mount point for the staging folder
    * @throws TaskError `invalid_args`, `output_blocked`
    */
   async addStandIn(
@@ -127,7 +130,10 @@ export class JobView {
     return path;
   }
 
-  /** Takes over an open file. @returns the descriptor under which bubblewrap finds it */
+  /**
+   * Adds an open file to those that bubblewrap receives, and takes ownership of the handle.
+   * @returns the descriptor under which bubblewrap finds it
+   */
   pass(handle: FileHandle): string {
     return String(SANDBOX_FDS.files + this.handles.push(handle) - 1);
   }
@@ -179,8 +185,8 @@ export function pathOf({ fd }: FileHandle): string {
 }
 
 /**
- * Rejects any link in the path of a watch's job. The owner's own link, in a watch's `--args` or in a step, cannot be
- * distinguished from one that another user has put there.
+ * Rejects a path that contains a link if a watch has submitted the job. Even the owner's own link, in a watch's
+ * `--args` or in a step, is rejected, because it looks like a link that another user has put there.
  */
 async function checkLinks(
   path: string,

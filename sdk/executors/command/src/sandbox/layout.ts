@@ -6,16 +6,22 @@ import { dirname } from 'node:path';
 import { isWithin } from '@reelhost/daemon/internal';
 import type { Route } from './route.js';
 
-/** `shown` exposes a part of the host, read-only. The other kinds cover it with a writable folder, or with nothing. */
+/**
+ * `shown` exposes a part of the host, read-only. `memory` is a writable folder in memory, `standIn` is the staging
+ * folder, and `mask` hides a path.
+ */
 export type MountKind = 'shown' | 'memory' | 'standIn' | 'mask';
 
 export interface Mount {
   readonly path: string;
   readonly kind: MountKind;
   readonly words: readonly string[];
-  /** True if the mount must be made even inside a shown folder, as for an open file or an overlay. */
+  /**
+   * True if the mount must be made even inside a host folder that is already mounted, as for an open file or an
+   * overlay.
+   */
   readonly isPinned?: boolean;
-  /** True for a shown folder in which the program's writes stay in memory. */
+  /** True for a mounted host folder in which the program's writes stay in memory. */
   readonly isOverlay?: boolean;
 }
 
@@ -30,13 +36,13 @@ export class Layout {
     this.#mounts.set(mount.path, mount);
   }
 
-  /** Shows a file or folder of the host, read-only. */
+  /** Mounts a file or folder of the host, read-only. */
   show(route: Route): void {
     this.lead(route);
     this.mount({ path: route.real, kind: 'shown', words: ['--ro-bind', route.real, route.real] });
   }
 
-  /** Adds the links and folders through which a route passes, but nothing at its end. */
+  /** Adds the links and folders that a path passes through, but not the file or folder at which it ends. */
   lead({ links, detours }: Pick<Route, 'links' | 'detours'>): void {
     for (const { path, target } of links) this.#entries.set(path, ['--symlink', target, path]);
     for (const path of detours) this.addFolder(path);
@@ -51,7 +57,7 @@ export class Layout {
     this.#entries.set(path, ['--file', fd, path]);
   }
 
-  /** Drops the mount of a shown path, which the caller builds from folders, copies and links instead. */
+  /** Removes the mount of a host path, because the caller rebuilds that path from folders, copies and links. */
   rebuild(path: string): void {
     this.#mounts.delete(path);
     this.#rebuilt.push(path);
@@ -92,8 +98,8 @@ export class Layout {
   }
 
   /**
-   * Returns bubblewrap's options, with outer mounts first. It omits what a shown folder already contains, because
-   * nothing can be created there.
+   * Returns bubblewrap's options, with outer mounts first. It omits what a mounted host folder already contains,
+   * because nothing can be created there.
    */
   words(): string[] {
     const isShown = (path: string): boolean => this.mountOf(path)?.kind === 'shown';

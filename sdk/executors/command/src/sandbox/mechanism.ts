@@ -1,4 +1,4 @@
-/** Finds bubblewrap. Tasks have no second mechanism, and never run without this one. */
+/** Finds bubblewrap, which is the only sandbox mechanism for tasks. A sandboxed task never runs without it. */
 import { execFile } from 'node:child_process';
 import { TaskError } from '@reelhost/sdk';
 import {
@@ -40,7 +40,7 @@ export async function findMechanism(
   const bwrap = sandboxProgram('bwrap', env);
   if (bwrap === undefined) throw brokenSandbox('bwrap is not installed');
   const help = helps.get(bwrap) ?? (await helpOf(bwrap, signal));
-  // Without this option, a file could be swapped for a link between our check and the mount.
+  // Require `--ro-bind-fd`, because without it a file could be swapped for a link between our check and the mount.
   if (!help.includes('--ro-bind-fd')) {
     const fix = "install your distribution's security updates, or bubblewrap 0.10 or newer";
     throw new SandboxUnavailable(`the task's sandbox cannot start: ${bwrap} lacks --ro-bind-fd`, fix);

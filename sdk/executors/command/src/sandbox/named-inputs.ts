@@ -1,7 +1,7 @@
 /**
- * Shows the files and folders that a job of a task with `inputs` names, each at its own path. The program never writes
- * to them. An input folder in which it starts gets an overlay that keeps changes in memory, so that it can write there
- * as it can in a fleet's copy.
+ * Mounts the input files and folders of a job whose task has `inputs`, each at its own path in the sandbox. The program
+ * never changes the originals. An input folder in which the program starts gets an overlay that keeps changes in
+ * memory, so that the program can write there, as it can on a fleet.
  */
 import { lstat, readdir } from 'node:fs/promises';
 import { isKernelPath, isWithin } from '@reelhost/daemon/internal';
@@ -14,7 +14,7 @@ import type { JobView } from './job-view.js';
 import { type Route, routesOf, strictRouteOf } from './route.js';
 import { hiddenRoutes, type MemoryFolder, maskAll, type SandboxedTask } from './task-view.js';
 
-/** Each named path takes a descriptor and a mount. */
+/** Limits the paths that a job may name as inputs, because each takes a descriptor and a mount. */
 const MAX_NAMED_PATHS = 500;
 
 /**
@@ -42,7 +42,7 @@ export interface NamedInputs {
  */
 export interface StartFolders {
   readonly overlays: string[];
-  /** bubblewrap cannot put an overlay on these. */
+  /** The input folders that stay read-only, because bubblewrap cannot put an overlay on them. */
   readonly readOnly: string[];
 }
 
@@ -68,7 +68,8 @@ export async function showNamedInputs(view: JobView, inputs: NamedInputs): Promi
     const isFolder = stats.isDirectory();
     if (isFolder) requireShowable(real, home, hidden);
     const isAtStart = isFolder && start !== undefined && (isWithin(start.real, real) || isWithin(real, start.real));
-    // A watch's job gets no overlay, because bubblewrap mounts one by path, and another user could swap it for a link.
+    // A watch's job gets no overlay, because bubblewrap mounts an overlay by path, and another user could swap the
+    // folder for a link.
     if (isAtStart && (await mayFollowLinks()))
       folders[(await inputs.canOverlay(real)) ? 'overlays' : 'readOnly'].push(real);
     if (folders.overlays.includes(real)) view.addOverlay(real);
@@ -79,8 +80,8 @@ export async function showNamedInputs(view: JobView, inputs: NamedInputs): Promi
 }
 
 /**
- * Checks the inputs as a fleet does, because the program could not read the target of a link that leads out of them.
- * Nothing is sent, so no size limit applies.
+ * Checks the inputs as for a job that is sent to a fleet. A link that leads out of the inputs is rejected here too,
+ * because the program could not read its target. Nothing is sent, so no size limit applies.
  * @throws TaskError `invalid_args`, `input_changed`
  */
 export async function checkInputs(
@@ -95,7 +96,8 @@ export async function checkInputs(
 }
 
 /**
- * Lists the paths that the program has created or changed in an overlay. Of a new folder it lists only the top.
+ * Lists the paths that the program has created or changed in an overlay. For a new folder, it lists the folder but not
+ * its content.
  * @param seen a path to the program's view of `folder`
  */
 export async function namesWritten(seen: string, folder: string): Promise<string[]> {

@@ -1,6 +1,7 @@
 /**
- * Decides which folders beside a `bin` belong to its program. People also keep a `bin` on a data disk, where `share`
- * and `library` hold their documents, so a name alone never shows such a folder.
+ * Decides which folders of an installation prefix (the parent of a program's `bin` folder) the sandbox shows. People
+ * also keep a `bin` on a data disk, where `share` and `library` hold their documents, so such a folder is never shown
+ * just because of its name.
  */
 import { readdir } from 'node:fs/promises';
 import { basename, parse } from 'node:path';
@@ -9,26 +10,32 @@ import { type Route, routeOf, routesOf } from './route.js';
 
 const LIBRARIES = /^lib(?:32|64|x32|exec|s|.+\.so[.\d]*)?$/;
 /**
- * Parts of a prefix that need no marker. Without `etc/fonts`, conda's fontconfig picks other fonts. The rest of `etc`
- * may hold keys.
+ * The paths that are shown from every installation prefix. Without `etc/fonts`, conda's fontconfig picks other fonts.
+ * The rest of `etc` is left out, because it may hold keys.
  */
 const COMMON_PARTS = ['bin', 'pyvenv.cfg', 'fonts', 'etc/fonts'];
-/** Each of these parts is shown if the prefix has one of its marker paths, which only an installer creates. */
+/**
+ * Each of these folders is shown only if the installation prefix contains one of the paths listed for it, which only an
+ * installer creates.
+ */
 const MARKED_PARTS = {
   share: ['pyvenv.cfg', 'conda-meta', 'lib/pkgconfig', 'lib64/pkgconfig', 'share/man/man1'],
   conf: ['lib/jvm.cfg'],
   jre: ['jre/lib/rt.jar'],
 };
 
-/** What was found in the prefix's `bin`. An `interpreter` is named by a `#!` line. */
+/**
+ * A program that was found in an installation's `bin` folder. Its kind is `interpreter` if a script's `#!` line names
+ * it.
+ */
 export interface PrefixProgram {
   readonly name: string;
   readonly kind: 'link' | 'script' | 'binary' | 'interpreter';
 }
 
 /**
- * Returns the parts of a prefix to show. It shows neither the home nor `~/.local/share`, which holds keyrings and mail.
- * `/usr` is shown anyway.
+ * Returns the paths of the installation folder `prefix` that the sandbox must show. They never include the home folder
+ * or `~/.local/share`, which holds keyrings and mail. It returns none for `/usr`, which is always shown.
  */
 export async function partsOf(prefix: string, program: PrefixProgram, home: string): Promise<Route[]> {
   if (isWithin(home, prefix) || isWithin(prefix, '/usr')) return [];

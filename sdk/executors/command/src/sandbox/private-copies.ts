@@ -1,8 +1,9 @@
 /**
- * Copies the small entries of a covered folder into its stand-in, so that a program can change them as it would by
- * hand. A copy never has the name of an output, so it never leaves the sandbox. Others may write to the real folder, so
- * no link is followed. docs/adr/0030-a-sandbox-gets-copies-of-small-files.md says why this does not use an overlay. A
- * file whose writer pauses during the copy looks unchanged, and so is copied unfinished.
+ * Copies the small entries of the folder of `out` into the staging folder that is mounted over it, so that a program
+ * can change them as it could without a sandbox. A copy never has the name of an output, so it never leaves the
+ * sandbox. Others may write to the real folder, so no link is followed.
+ * docs/adr/0030-a-sandbox-gets-copies-of-small-files.md says why this does not use an overlay. A file whose writer
+ * pauses during the copy looks unchanged, and so is copied unfinished.
  */
 import type { Stats } from 'node:fs';
 import { chmod, constants, copyFile, lstat, mkdir, readdir, readlink, statfs, utimes } from 'node:fs/promises';
@@ -16,19 +17,22 @@ import { smallestWithin } from './smallest.js';
 
 const MAX_COPIED_ENTRIES = 1_000;
 const MAX_COPIED_BYTES = 64 * 2 ** 20;
-/** One large subfolder, such as `.git`, must not use up the limit. */
+/**
+ * The maximum entries of a subfolder that is copied, so that a large one such as `.git` leaves capacity for other
+ * copies.
+ */
 const MAX_SUBFOLDER_ENTRIES = 200;
 /** Limits the copies' share of the free space, because the outputs need the same disk. */
 const MAX_SHARE_OF_FREE_SPACE = 0.1;
 const ENTRIES_AT_ONCE = 32;
 
 interface Original {
-  /** The path relative to the covered folder. */
+  /** The path relative to the folder of `out`. */
   readonly name: string;
   readonly stats: Stats;
 }
 
-/** An entry of the covered folder with all its content, parents first. It is copied whole or not at all. */
+/** An entry of the folder of `out` with all its content, parents first. It is copied whole or not at all. */
 interface Tree {
   readonly name: string;
   readonly members: readonly Original[];
@@ -36,7 +40,8 @@ interface Tree {
 }
 
 /**
- * Whether the stand-in hides this entry of the folder. An entry with a mount of its own, such as a mask, keeps that.
+ * Whether the staging folder, which is mounted over `folder`, hides this entry. An entry that has a mount of its own,
+ * such as a mask, keeps that mount.
  */
 export function isCovered(layout: Layout, folder: string, name: string): boolean {
   const path = `${folder}/${name}`;
@@ -44,7 +49,7 @@ export function isCovered(layout: Layout, folder: string, name: string): boolean
 }
 
 export class PrivateCopies {
-  /** The stats of each copy when it was made, by its path relative to the stand-in. */
+  /** The stats of each copy when it was made, by its path relative to the staging folder. */
   readonly #made = new Map<string, Stats>();
 
   constructor(
@@ -99,7 +104,7 @@ export class PrivateCopies {
 
   async #capacity(): Promise<number> {
     const disk = await statfs(this.standIn.from).catch(() => undefined);
-    // Some network file systems report no size.
+    // Use the fixed limit if the disk's size is unknown, as it is on some network file systems.
     if (disk === undefined || disk.blocks === 0) return MAX_COPIED_BYTES;
     return Math.min(MAX_COPIED_BYTES, disk.bavail * disk.bsize * MAX_SHARE_OF_FREE_SPACE);
   }
@@ -166,13 +171,16 @@ export class PrivateCopies {
       await utimes(copy, stats.atimeMs / 1_000, stats.mtimeMs / 1_000);
       this.#made.set(name, await lstat(copy));
     }
-    // Let bubblewrap create the links. It does so after all mounts, so no mount follows one.
+    // Let bubblewrap create the links. It does so after all mounts, so no mount can follow one of the links.
     this.layout.lead({ links, detours: [] });
     return true;
   }
 }
 
-/** Returns the databases that have a log, and those logs. They are not copied, because readers must share the locks. */
+/**
+ * Returns the names of the databases that have a log file, and of those logs. They are not copied, because a database's
+ * readers must share their locks.
+ */
 function liveDatabases(names: readonly string[]): Set<string> {
   return new Set(
     COMPANION_SUFFIXES.flatMap((suffix) =>

@@ -2,7 +2,7 @@
  * Defines the sandbox profile for tasks: the system folders that are shown, the variables and the system call filter.
  *
  * Unlike ffmpeg's profile it has no `--die-with-parent`, which would kill the `xz` of `> >(xz > out.xz)` when the
- * program exits. Its filter allows signals, modes and sockets, because the namespaces keep those inside.
+ * program exits. Its filter allows signals, modes and sockets, because the sandbox's namespaces confine their effects.
  */
 import {
   BPF,
@@ -16,8 +16,8 @@ import {
 } from '@reelhost/session-ops/internal';
 
 /**
- * The system paths that are shown, if they exist. Java and Chromium need all of `/etc`, and ImageMagick keeps its
- * security policy there.
+ * The system paths that the sandbox shows, if they exist. Java and Chromium need all of `/etc`, and ImageMagick keeps
+ * its security policy there.
  */
 export const SYSTEM: readonly string[] = [
   ...['/usr', '/etc', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32'],
@@ -30,8 +30,8 @@ export const SYSTEM: readonly string[] = [
 ];
 
 /**
- * The variables that every program gets. Others are dropped, because a proxy's address may hold a password, and other
- * values name things that are hidden.
+ * The variables that every program gets. All others are dropped, because they may hold a secret, such as a proxy's
+ * password, or name paths that the sandbox hides.
  */
 const COMMON_VARIABLES = /^(?:PATH|HOME|USER|LANG|LC_\w+|TZ|PYTHONUNBUFFERED|REELHOST_JOB_ID|REELHOST_USES_\w+)$/;
 
@@ -46,7 +46,8 @@ const REFUSED_CALLS: readonly RefusedCall[] = [
   'keyctl',
 ];
 /**
- * The allowed families: Unix, IPv4, IPv6 and netlink. A network namespace isolates these, but not others such as vsock.
+ * The allowed socket families: Unix, IPv4, IPv6 and netlink. A network namespace isolates these, but not others such as
+ * vsock.
  */
 const SOCKET_FAMILIES = [1, 2, 10, 16];
 const CLONE_NEWUSER = 0x1000_0000;

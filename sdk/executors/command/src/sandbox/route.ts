@@ -23,8 +23,8 @@ export interface Route {
 }
 
 /**
- * Resolves an absolute path, and returns undefined if it leads nowhere. The same holds for a path through `/proc` or
- * `/dev` (except `/dev/shm`), because `/dev/stdout` would end at this process's own log.
+ * Resolves an absolute path, and returns undefined if it leads nowhere. It also returns undefined for a path through
+ * `/proc` or `/dev` (except `/dev/shm`), because `/dev/stdout` would end at this process's own log.
  * @throws a disk error
  */
 export async function strictRouteOf(path: string): Promise<Route | undefined> {

@@ -1,7 +1,8 @@
 /**
- * Talks to a sandbox as it starts. A short script inside reports that the sandbox is built, and waits. This process then
- * opens the folders in memory, and lets the program start. So a failure of bubblewrap is never taken for one of the
- * program, whatever that prints, and those folders can be measured and listed even after the sandbox has ended.
+ * Talks to a sandbox as it starts. A short script inside reports that the sandbox is built, and waits. This process
+ * then opens the folders in memory, and lets the program start. So a failure of bubblewrap is never taken for a failure
+ * of the program, whatever the program prints, and those folders can be measured and listed even after the sandbox has
+ * ended.
  */
 import { closeSync, constants, openSync, readdirSync, statfsSync } from 'node:fs';
 import type { Duplex } from 'node:stream';
@@ -37,8 +38,8 @@ export class SandboxStart {
   ) {}
 
   /**
-   * Performs the start handshake. `onBuilt` is called just before the program starts, and returns false to prevent
-   * that.
+   * Performs the start handshake. `onBuilt` is called just before the program starts, and may return false to prevent
+   * the start.
    */
   attend(info: Duplex, channel: Duplex, tree: ProcessTree, onBuilt: (pid: number) => boolean): void {
     let text = '';
@@ -96,8 +97,8 @@ export class SandboxStart {
     try {
       this.#folders.set(path, openSync(`/proc/${pid}/root${path}`, constants.O_RDONLY | constants.O_DIRECTORY));
     } catch {
-      // The sandbox was killed, or a setuid bubblewrap denies access to its root. The folder's own size limit still
-      // applies.
+      // The sandbox was killed, or a setuid bubblewrap denies access to its root directory. The folder cannot be
+      // measured then, but the size limit of its mount still applies.
     }
   }
 }

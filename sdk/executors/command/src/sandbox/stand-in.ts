@@ -1,5 +1,5 @@
 /**
- * Prepares what a program has written to the stand-in for its move into the real folder. Call it only when the
+ * Prepares what a program has written to the staging folder for the move into the output folder. Call it only when the
  * sandbox's processes are gone, so that no folder can turn into a link meanwhile.
  */
 import { chmod, rmdir, unlink } from 'node:fs/promises';
@@ -17,7 +17,7 @@ export interface Pruned {
 }
 
 /**
- * Leaves only the outputs in `standIn`.
+ * Removes everything but the outputs from the staging folder `standIn`.
  * @param scaffold the paths, relative to it, that were made to hold mounts and links
  * @throws TaskError `invalid_output`, `output_too_large`
  */
@@ -29,7 +29,8 @@ export async function prune(standIn: string, out: string, scaffold: ReadonlySet<
     if (scaffold.has(Buffer.from(entry.path, 'latin1').toString())) made.push(entry);
   });
   if (broken !== undefined) throw new TaskError('invalid_output', `the outputs are over ${MAX_DEPTH} folders deep`);
-  // Remove the scaffold, inner entries first. A folder stays if the program has written into it.
+  // Remove the entries that were made only to hold mounts and links, inner ones first. A folder stays if the program
+  // has written into it.
   for (const entry of made.reverse()) {
     if (entry.stats.isDirectory()) await rmdir(pathOf(entry)).catch(throwIfDiskError);
     else if (entry.stats.isSymbolicLink() || entry.stats.size === 0) await unlink(pathOf(entry));

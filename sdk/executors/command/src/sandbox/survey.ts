@@ -1,4 +1,7 @@
-/** Describes what the configuration does not reveal: what a sandbox shows without a grant, and what it may lack. */
+/**
+ * Describes for `reelhost doctor` what a task's configuration does not reveal: the paths that its sandbox shows
+ * although the owner has not named them, and the hidden paths that the program may need.
+ */
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import { isWithin } from '@reelhost/daemon/internal';
 import { shortList } from '../files/output-rule.js';
@@ -20,7 +23,7 @@ export async function surveyOf({ layout, home, inferred, otherFonts }: TaskView,
     .map(([label, paths]) => `${label} ${shortList(byFolder(outermost(paths).map(short))).join(', ')}`);
 }
 
-/** `a/bin` and `a/lib` become `a/{bin,lib}`. */
+/** Groups paths by their folder, so that `a/bin` and `a/lib` become `a/{bin,lib}`. */
 function byFolder(paths: readonly string[]): string[] {
   return [...new Set(paths.map((path) => dirname(path)))].map((folder) => {
     const names = paths.filter((path) => dirname(path) === folder).map((path) => basename(path));

@@ -1,7 +1,7 @@
 /**
- * Builds the view that every job of a task has: the system, empty folders in memory, the program, and the paths that
- * the owner has named. It is rebuilt for each job, because programs are upgraded and links change. A job's values do
- * not affect it.
+ * Builds a task's view, which is what the sandbox shows to all its jobs: the system, empty folders in memory, the
+ * program, and the paths that the owner has named. It is rebuilt for each job, because programs are upgraded and links
+ * change. A job's values do not affect it.
  */
 import { dirname, isAbsolute } from 'node:path';
 import { parseArgument } from '@reelhost/daemon/command-task';
@@ -34,9 +34,9 @@ export interface TaskView {
   readonly layout: Layout;
   /** The real path of the owner's home folder. */
   readonly home: string;
-  /** What is shown for the program and its fonts, although the owner has not named it. */
+  /** The paths that the sandbox shows for the program and its fonts, although the owner has not named them. */
   readonly inferred: readonly Route[];
-  /** The fonts and their settings that no grant names. The layout shows them read-only. */
+  /** The font files and font settings that the task's configuration does not name. The sandbox shows them read-only. */
   readonly fonts: readonly Route[];
   readonly otherFonts: readonly string[];
   /** The real paths of the single files that `read` and `command` name. */
@@ -97,7 +97,7 @@ export async function hiddenRoutes({ sandbox: { places, secrets } }: SandboxedTa
   return routes.sort((a, b) => a.real.length - b.real.length);
 }
 
-/** Covers those of `hidden` that the layout shows so far. */
+/** Hides those paths in `hidden` that the mounts added so far would make visible. */
 export function maskAll(layout: Layout, hidden: readonly Route[], memoryFolder: MemoryFolder): void {
   for (const route of hidden) mask(layout, route, memoryFolder);
 }
@@ -107,10 +107,13 @@ function grantsOf({ sandbox, workingDir }: SandboxedTask): (readonly [key: strin
   return workingDir === undefined ? read : [...read, ['working_dir', workingDir]];
 }
 
-/** Resolves and checks a granted path. A missing `working_dir` fails later, as it does without a sandbox. */
+/**
+ * Resolves and checks a path from `sandbox.read` or `working_dir`. A missing `working_dir` is no error here; the job
+ * fails later, as it does without a sandbox.
+ */
 async function grantedRoute(key: string, path: string, places: HostPlaces): Promise<Route | undefined> {
   const route = await (key === 'working_dir' ? strictRouteOf(path) : routeOf(path));
-  // The configuration was checked, but a link may have changed since.
+  // Check the path again, because a link in it may have changed since the configuration was validated.
   const problem = grantProblem(route?.real ?? path, places);
   if (problem !== undefined) throw new SandboxUnavailable(`${key}: ${problem}`, 'then run: reelhost reload');
   if (route !== undefined || key === 'working_dir') return route;
@@ -140,7 +143,10 @@ async function realPlaces(places: HostPlaces): Promise<HostPlaces> {
   return Object.fromEntries(await Promise.all(real));
 }
 
-/** Hides a path inside a shown folder. A system-wide host, for example, keeps its configuration and keys in `/etc`. */
+/**
+ * Hides a path inside a folder that the sandbox shows. A system-wide host, for example, keeps its configuration and
+ * keys in `/etc`.
+ */
 function mask(layout: Layout, { real: path, stats }: Route, memoryFolder: MemoryFolder): void {
   if (layout.mountOf(dirname(path))?.kind !== 'shown' || layout.mountOf(path)?.path === path) return;
   if (stats.isDirectory()) layout.mount({ path, kind: 'memory', words: memoryFolder(path) });

@@ -1,6 +1,7 @@
 /**
- * Finds the user's fonts and fontconfig settings, without which a program draws in another font and succeeds.
- * Their links and settings may lead to any folder of documents, so of those only what is named as a font is shown.
+ * Finds the user's fonts and fontconfig settings, without which a program would silently draw in another font. Links
+ * and settings may lead to any folder of documents, so the sandbox shows such a target only if its name marks it as a
+ * font.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { isAbsolute } from 'node:path';
@@ -8,7 +9,7 @@ import { grantProblem, type HostPlaces, isWithin } from '@reelhost/daemon/intern
 import { SYSTEM } from './profile.js';
 import { type Route, routesOf } from './route.js';
 
-/** Each font path takes a mount. */
+/** Limits the font paths in a sandbox, because each takes a mount. */
 const MAX_FONT_PATHS = 200;
 const FONT_FILE = /\.(?:[ot]t[fc]|woff2?|pf[ab]|pcf|bdf|conf)$/i;
 const FONT_FOLDER = /\bfonts?\b|\bfontconfig\b/i;

@@ -1,6 +1,7 @@
 /**
- * Keeps a sandbox's home writable although it shows the user's fonts. Each font folder is built again in memory: small
- * files are private copies, and the others are links to a read-only mount. It shows nothing that was not shown before.
+ * Keeps the home folder in a sandbox writable although the user's fonts are mounted in it. Each font folder is rebuilt
+ * in memory: small files become private copies, and the others become links to a read-only mount. This makes no
+ * additional file visible.
  */
 import type { Stats } from 'node:fs';
 import { constants, lstat, open, readdir, readlink } from 'node:fs/promises';
@@ -14,21 +15,27 @@ import type { MemoryFolder } from './task-view.js';
 /** The copies are limited, because they are made for every job, and each takes a descriptor. */
 const MAX_COPIED_FONTS = 100;
 const MAX_COPIED_FONT_BYTES = 16 * 2 ** 20;
-/** The copies lie in the home, whose size is the job's memory limit. */
+/**
+ * The share of the job's memory limit that font copies may take. They lie in the sandbox's home folder, whose size is
+ * that limit.
+ */
 const MAX_SHARE_OF_MEMORY = 1 / 32;
-/** Each rebuilt entry takes three of bubblewrap's 9,000 arguments. */
+/**
+ * Limits the entries of rebuilt font folders, because each takes three of the 9,000 arguments that bubblewrap accepts.
+ */
 const MAX_REBUILT_ENTRIES = 1_000;
 
-/** A file, or a subfolder with too many entries. */
+/** An entry of a font folder that is not rebuilt entry by entry: a file, or a subfolder with too many entries. */
 interface Leaf {
   readonly path: string;
   readonly bytes: number;
-  /** The shown font path that is, or contains, this leaf. */
+  /** The mounted font path that is, or contains, this entry. */
   readonly top: string;
 }
 
 /**
- * Rebuilds the font folders in memory. Call it when all else is in the view, so that it covers no grant or input.
+ * Rebuilds the font folders in memory. Call it after all other mounts were added, so that it hides no input and no path
+ * that the task may read.
  * @returns the size of the copies
  */
 export async function makeFontsWritable(
@@ -39,7 +46,8 @@ export async function makeFontsWritable(
 ): Promise<number> {
   const { layout } = view;
   const addMemory = (path: string): void => layout.mount({ path, kind: 'memory', words: inMemory(path) });
-  // A link such as ~/.config would otherwise lead into the sandbox's read-only root.
+  // Provide a writable target for a link such as ~/.config, which would otherwise lead into the sandbox's read-only
+  // root directory.
   for (const link of fonts.flatMap(({ links }) => links)) {
     const end = await routeOf(link.path);
     if (end?.stats.isDirectory() && end.real !== '/' && layout.mountOf(end.real) === undefined) addMemory(end.real);
@@ -57,14 +65,17 @@ export async function makeFontsWritable(
   return addLeaves(view, tree.leaves, Math.min(MAX_COPIED_FONT_BYTES, memoryBytes * MAX_SHARE_OF_MEMORY));
 }
 
-/** Whether a font path is mounted apart from every grant, input and mask. Rebuilding it would otherwise lose those. */
+/**
+ * Whether a font path's mount is separate from all other mounts, such as inputs and masks. Only then can the path be
+ * rebuilt without losing those mounts.
+ */
 function isShownAlone(layout: Layout, real: string): boolean {
   const mount = layout.mountOf(real);
   if (mount?.path !== real || mount.kind !== 'shown' || mount.isPinned === true) return false;
   return layout.mountOf(dirname(real))?.kind !== 'shown' && !layout.hasMountBelow(real);
 }
 
-/** Adds folders and their links to a layout, the outer ones first, and collects what remains. */
+/** Adds font folders and their links to a layout, outer ones first, and collects the remaining entries in `leaves`. */
 class FontTree {
   readonly leaves: Leaf[] = [];
   readonly #subfolders: Leaf[] = [];

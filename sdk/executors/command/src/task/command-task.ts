@@ -29,7 +29,7 @@ export interface CommandTask extends CommandTemplate {
   readonly maxTimeoutMs: number | undefined;
   readonly maxStdoutBytes: number;
   readonly idempotent: boolean;
-  /** Always set with a sandbox. */
+  /** The program's memory and process limits. They are always set for a task with a sandbox. */
   readonly limits: ProgramLimits | undefined;
 }
 
@@ -41,7 +41,10 @@ interface JobRun {
   readonly launch: Launch;
 }
 
-/** A sandbox may need rebuilding, because other jobs of a batch replace files in a granted folder while it is built. */
+/**
+ * How often a job's sandbox may be built. A build is repeated if another job of a batch has replaced a file that was
+ * about to be mounted.
+ */
 const MAX_SANDBOX_BUILDS = 20;
 
 const START_PROBLEMS: Readonly<Record<string, string>> = {
@@ -54,7 +57,8 @@ export function commandTask(task: CommandTask, host: TaskHost): TaskDefinition {
   const placeholders = placeholdersOf(task.templates);
   const ofJob = jobPlaceholdersOf([...task.templates, ...(task.outputs ?? []), ...Object.values(task.variables)]);
   const demands = (ofJob.length > 0 || task.stdin !== undefined) && { demands: demandsOf(ofJob, task.stdin) };
-  // Inputs need no placeholder, because a program can find these files by itself.
+  // Accept the input arguments even if the command has no placeholder for them, because a program can find these files
+  // by itself.
   const inputs = task.inputs.length === 0 ? [] : ['file', ...task.inputs];
   const scripts = new ScriptPool();
   return {
@@ -69,15 +73,15 @@ export function commandTask(task: CommandTask, host: TaskHost): TaskDefinition {
       ...(task.sandbox !== undefined && { isSandboxed: true }),
     },
     handler(args, job) {
-      // Reject sessions, because only a ReelBolt gateway can choose a task key, and its work always arrives in a
-      // session.
+      // Reject a job that arrives in a session, so that no remote server can run this task by its name. Only a ReelBolt
+      // gateway can choose a task key, and its work always has a session.
       if (job.sessionId !== undefined) {
         throw new TaskError('unsupported_op', 'a command task does not run in a session', { final: true });
       }
       const unused = Object.keys(args).filter((name) => !placeholders.includes(name) && !inputs.includes(name));
       if (unused.length > 0) job.log.info(`the command has no placeholder for: ${unused.join(', ')}`);
       return runJob(task, host, scripts, job).catch(async (error: unknown) => {
-        // A shutdown also ends the helper processes that prepare a run.
+        // If a shutdown has killed a helper process that prepares the run, report an interruption instead of a failure.
         if (host.isShuttingDown()) await interruptIfStopping(job.signal);
         throw error;
       });
@@ -97,7 +101,8 @@ async function runJob(
   const launch = await launchOf(task, host.env, job);
   const run = { task, host, scripts, capture, launch };
   if (task.sandbox === undefined) return runLaunched(run, undefined);
-  // Import the sandbox on use, because each job forks this process, which is slower with more memory.
+  // Import the sandbox only when needed, because each job forks this process, and a fork is slower the more memory the
+  // process has.
   const { JobSandbox } = await import('../sandbox/job-sandbox.js');
   const limits = task.limits ?? host.resources.bounds;
   const confined = { ...task, sandbox: task.sandbox };
@@ -128,7 +133,8 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
     onStderr(chunk: Buffer): void {
       if (launch.mergeOutput === true) capture.merged(chunk);
       else capture.stderr(chunk);
-      // Output that was still in the pipe must not restart the clock of a suspended job.
+      // Report no progress while the job is suspended, because output that was still in the pipe would restart the
+      // job's timeout.
       if (!isHeld) progress(progressOf(name, capture.latestLine));
     },
   };
@@ -139,7 +145,8 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
       : runLimited(host, job, progress, launch, readers, { limits, sandbox });
   const outcome = await running.finally(() => capture.end());
   if (outcome.kind === 'not_started') throw startError(launch, outcome.code);
-  // A program may answer SIGTERM with exit code 0, although its work is incomplete.
+  // Treat a stopped program as stopped whatever its exit code, because it may answer SIGTERM with 0 although its work
+  // is incomplete.
   if (outcome.stopped !== null) throw job.signal.reason;
   const { exitCode, signal } = outcome;
   if (exitCode === 0) {
@@ -175,7 +182,8 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
  */
 async function deliver(sandbox: JobSandbox, { launch, capture: { job } }: JobRun): Promise<string[]> {
   const { checkLeftovers } = await import('../files/output-rule.js');
-  // A command without the placeholder cannot write to `out`, but the job's submitter expects its result there.
+  // Take `out` from the job's arguments if the command has no `{out}`. Such a command cannot write there, but the job's
+  // submitter expects a result there.
   const given: unknown = launch.files.out?.path ?? JSON.parse(job.rawArgs).out;
   const out = typeof given === 'string' ? outNameOf(given) : undefined;
   const { warnings, ...files } = await sandbox.deliver();

@@ -12,7 +12,8 @@ const CODE = 'task_sandbox';
 const TIMEOUT_MS = 20_000;
 
 /**
- * `argv`, `env` and `cwd` are those of the task's executor. Returns undefined if it has no sandbox, or invalid flags.
+ * `argv`, `env` and `cwd` are those of the task's executor. Returns undefined if the task has no sandbox, or its flags
+ * are invalid.
  */
 export async function checkSandbox(
   argv: readonly string[],

@@ -66,8 +66,8 @@ export async function runLimited(
   const stdin = sandbox !== undefined && typeof launch.stdin === 'string' ? bytesOf(launch.stdin) : launch.stdin;
   const outcome = await runProgram(host, job, progress, { ...launch, stdin }, { ...readers, onStderr }, enclosure);
   if (breach !== undefined && !job.signal.aborted) throw breach;
-  // Log the violation, because the job counts as interrupted, and nothing else would say why its program could not
-  // save.
+  // Log a limit violation during a stop, because the job counts as interrupted, and nothing else would say why its
+  // program could not save its work.
   if (breach !== undefined && job.reason === 'stopping') job.log.warn(breach.message);
   if (!job.signal.aborted && !(outcome.kind === 'not_started' && outcome.code === 'E2BIG'))
     sandbox?.requireBuilt(outcome.kind === 'not_started' ? outcome.message : firstWords);
@@ -76,8 +76,8 @@ export async function runLimited(
 
 function inside(sandbox: JobSandbox, priority: Priority | 'normal'): Enclosure {
   return {
-    // Lower the priority of the sandbox's own session. Set the OOM score at the start, because the sandbox's processes
-    // may exist before this process could change it.
+    // Lower the CPU priority of the sandbox's kernel session. Pass the OOM score with the start request, because the
+    // sandbox's processes may exist before this process could change their score.
     wrap: (command) => ({
       ...sandbox.wrap(command, (pid) => yieldSessions([pid], priority)),
       ...(priority !== 'normal' && { oomScore: EXPENDABLE }),
@@ -90,7 +90,8 @@ function inside(sandbox: JobSandbox, priority: Priority | 'normal'): Enclosure {
 function asOfProgram({ killed = [], ...outcome }: Ended): Ended {
   const [signal = null] =
     Object.entries(constants.signals).find(([, number]) => number === outcome.exitCode - 128) ?? [];
-  // After a stop, bubblewrap exits before the program, which then is no leftover.
+  // Report no leftover processes after a stop, because bubblewrap then exits first, and the program would look like
+  // one.
   const left = outcome.stopped === null ? killed.filter((name) => name !== 'bwrap') : [];
   return {
     ...outcome,

@@ -173,7 +173,10 @@ function readOutputs(json: string): string[] {
   throw new UsageError('must be an array of paths, such as ["{name}.txt"]');
 }
 
-/** Reads the value of `--sandbox`, to which `up` adds `places`. */
+/**
+ * Reads the JSON value of `--sandbox`: the task's settings, and the host's own paths (`places`), which `reelhost up`
+ * adds.
+ */
 function readSandbox(json: string): Pick<TaskSandbox, 'read' | 'variables'> & Partial<TaskSandbox> {
   const isObject = json.trimStart().startsWith('{');
   const { read = [], variables = [], places, ...unknown } = isObject ? JSON.parse(json) : {};

@@ -53,7 +53,8 @@ export async function serveShared(log: Logger): Promise<void> {
 }
 
 /**
- * Changes into a task's directory, only for reading its flags, because the next task may have another one.
+ * Changes into a task's directory. Rely on that only while reading the task's flags, because the next task may change
+ * the directory again.
  * @returns the directory's real path, or `cwd` if it is missing
  */
 function enter(cwd: string | undefined): string | undefined {

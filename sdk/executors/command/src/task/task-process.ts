@@ -53,7 +53,7 @@ export class TaskProcess {
     // A missing program only causes a warning, because it may be installed later, or lie on a disk that is not mounted
     // yet.
     const check = new AbortController();
-    // Search in a shell first, because a path may be on a hung mount.
+    // Search for the program in a shell before this process does, because a path may be on a hung mount.
     if (task.program !== '')
       runScript(
         'cd "$1" && PATH=$2 command -v -- "$3"',
@@ -65,7 +65,7 @@ export class TaskProcess {
         .catch(() => undefined);
     const signal = TASK_STOP_SIGNALS.find((each) => each === variables['REELHOST_UP_STOP_SIGNAL']);
     const stopping = new AbortController();
-    // Every running job may listen to this signal.
+    // Lift Node's limit on listeners, because every running job may listen to this signal.
     setMaxListeners(0, stopping.signal);
     const host: TaskHost = {
       env,
@@ -121,7 +121,7 @@ export class TaskProcess {
 }
 
 export function eventsTo(log: Logger): EventListener {
-  // A job's lines are its output, so the log level does not filter them.
+  // Log a job's lines whatever the configured log level is, because they are the job's output.
   const jobLog = log.child({}, { level: 'info' });
   return (event, { level, ...fields }) => {
     if (event === 'job.log') jobLog[level as 'info' | 'warn' | 'error']({ event, ...fields });

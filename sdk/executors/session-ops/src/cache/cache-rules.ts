@@ -1,7 +1,8 @@
 /**
- * Decides which URLs name the same object, and which answers may be kept. Neither decision grants access, because each
- * use needs the store's answer to the job's own request. But an ETag is unique only within one resource, so two URLs
- * share an entry only if they differ in nothing but their signature, or if the ETag is unique across resources.
+ * Decides which URLs name the same object, and which responses the source cache may keep. Neither decision grants
+ * access, because the store must still answer each job's own request. An ETag is usually unique only within one
+ * resource, so two URLs share a cache entry only if they differ in nothing but their signature, or if the ETag is
+ * unique across resources.
  */
 import { createHash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
@@ -13,11 +14,11 @@ const AZURE_SIGNING = /^(?:st|se|skt|ske)$/;
 const CREDENTIAL = /^x-(?:amz|goog)-credential$/i;
 const ACCESS_KEY = /^(?:x-amz-credential|awsaccesskeyid)=/i;
 const SESSION_TOKEN = /^x-amz-security-token=./i;
-/** Our engine client uploads a source under a new name for each execution. */
+/** Matches the path of a source that our engine client has uploaded. It uses a new name for each execution. */
 const ENGINE_UPLOAD = /\/projects\/[^/]{1,3000}\/sources\/[^/]{1,3000}\/[0-9a-f-]{36}$/;
 
 const STRONG_ETAG = /^"[\x21\x23-\x7e]{1,200}"$/;
-/** Matches an ETag that is a digest, S3's digest of a multipart upload, or as many random bits. */
+/** Matches an ETag that is a digest, S3's digest of a multipart upload, or a random value of the same length. */
 const UNIQUE_ETAG = /^"[0-9a-f]{32,128}(?:-\d{1,5})?"$/i;
 /** The form of an MD5 or a SHA-256, in hex or base64. Container registries put the algorithm first. */
 const DIGEST_ETAG = /^"(?:(?:md5|sha-?256)[:=-])?(?:([0-9a-f]{32}|[0-9a-f]{64})|([\w+/-]{22}==|[\w+/-]{43}=))"$/i;
@@ -25,15 +26,24 @@ const DIGEST_ETAG = /^"(?:(?:md5|sha-?256)[:=-])?(?:([0-9a-f]{32}|[0-9a-f]{64})|
  * Matches nginx's ETag: the second of the last write, and the size. Apache's ends with a longer time in microseconds.
  */
 const NGINX_ETAG = /^"([0-9a-f]{1,9})-[0-9a-f]{1,10}"$/;
-/** Nix, npm and zip files give every version of a file one fixed, earlier time. */
+/**
+ * An earlier modification time is not trusted, because Nix, npm and zip files give every version of a file one fixed
+ * time before this date.
+ */
 const EARLIEST_REAL_MTIME_MS = Date.UTC(2001, 0, 1);
 
 /** The cache's names for an object. Each has 64 hex digits, from which neither path nor query can be read. */
 export interface SourceKey {
   readonly name: string;
-  /** The name that all temporary S3 credentials share, for an ETag that {@link isUniqueEtag}. */
+  /**
+   * The entry's name that is the same for all temporary S3 credentials. It is used only if {@link isUniqueEtag} accepts
+   * the ETag.
+   */
   readonly sharedName: string | undefined;
-  /** True if several paths share the name. The ETag must then be a content digest, which is unique across resources. */
+  /**
+   * True if the URLs of several paths map to the same cache entry. The ETag must then be a content digest, which is
+   * unique across resources.
+   */
   readonly isByContent: boolean;
   /** Equal for objects whose ETags are made in the same way: the uploads to one bucket, or else one object. */
   readonly group: string;
@@ -49,8 +59,8 @@ export function sourceKey(url: URL, sha256: string | undefined): SourceKey {
     const [name = ''] = pair.split('=', 1);
     if (pair === '' || SIGNING.test(name)) return [];
     if ((isAzure && AZURE_SIGNING.test(name)) || (isCloudFront && name === 'Policy')) return [];
-    // Keep only a credential's access key, because some stores resolve bucket names per key, and the rest changes
-    // daily.
+    // Keep only a credential's access key, because some stores resolve bucket names per key, and the rest of the
+    // credential changes daily.
     return CREDENTIAL.test(name) ? pair.split(/%2F|\//i, 1) : [pair];
   });
   const upload = sha256 === undefined ? null : ENGINE_UPLOAD.exec(url.pathname);
@@ -75,10 +85,10 @@ export function isUniqueEtag(etag: string): boolean {
   return UNIQUE_ETAG.test(etag);
 }
 
-/** Returns the ETag under which the body of a 200 may be cached, if any. */
+/** Returns the ETag under which the body of a 200 response may be cached, if any. */
 export function keepableEtag(headers: IncomingHttpHeaders): string | undefined {
   const { etag = '', vary = '', 'content-encoding': encoding = 'identity' } = headers;
-  // Require a length or chunks, because otherwise a truncated body looks complete.
+  // Require a Content-Length or chunked encoding, because otherwise a truncated body looks complete.
   const hasEnd = headers['content-length'] !== undefined || /chunked$/i.test(headers['transfer-encoding'] ?? '');
   const isPlain = encoding.toLowerCase() === 'identity' && !vary.includes('*');
   const isKeepable = STRONG_ETAG.test(etag) && hasEnd && isPlain && !forbidsKeeping(headers);
@@ -90,9 +100,10 @@ export function forbidsKeeping(headers: IncomingHttpHeaders): boolean {
 }
 
 /**
- * Whether the object may have changed without a new ETag. An ETag that is made from the modification time misses
- * another write with that time. So the time must be real, and a second must have passed on the store's clock (RFC 9110,
- * 8.8.2.2) when the body was sent, `ageMs` before `headers`.
+ * Whether the object may have changed without getting a new ETag. An ETag that is made from the modification time stays
+ * the same after a second write within the same second. It is trusted only if that time is plausible, and was at least
+ * a second old on the store's clock when the body was sent (RFC 9110, 8.8.2.2). The body was sent `ageMs` before
+ * `headers`.
  */
 export function mayChangeUnseen(etag: string, headers: IncomingHttpHeaders, ageMs: number): boolean {
   if (isUniqueEtag(etag)) return false;
@@ -107,7 +118,7 @@ export function mayChangeUnseen(etag: string, headers: IncomingHttpHeaders, ageM
  * Returns the digest that the ETag claims for the content, in lower case: an MD5, a SHA-256 or the first half of one.
  */
 export function claimedDigest(etag: string, headers: IncomingHttpHeaders): string | undefined {
-  // With a key of KMS or of the customer, S3's ETag only looks like an MD5.
+  // If an object is encrypted with a KMS key or a customer's key, S3's ETag looks like an MD5 but is none.
   const isEncrypted =
     String(headers['x-amz-server-side-encryption']).startsWith('aws:kms') ||
     headers['x-amz-server-side-encryption-customer-algorithm'] !== undefined;
@@ -132,7 +143,7 @@ export class DigestCheck {
     this.#md5?.update(piece);
   }
 
-  /** Call it once, after the last piece. */
+  /** Whether the content matches the claimed digest. Call it once, after the last `update`. */
   matches(sha256: string): boolean {
     return sha256.startsWith(this.claimed) || this.#md5?.digest('hex') === this.claimed;
   }

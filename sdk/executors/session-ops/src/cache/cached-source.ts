@@ -1,4 +1,7 @@
-/** Reads an entry into a session. The session gets a copy, a reflink or a pin, never a file through which it could write. */
+/**
+ * Puts an entry of the source cache into a session. The session gets a copy, a reflink or a pin, never a file through
+ * which it could write to the entry.
+ */
 import { constants, lstatSync, renameSync, rmSync, type Stats, truncateSync } from 'node:fs';
 import { type FileHandle, lutimes, open, writeFile } from 'node:fs/promises';
 import type { IncomingHttpHeaders } from 'node:http';
@@ -16,21 +19,24 @@ import { readTrailer, type SourceFacts, TRAILER_BYTES, writeTrailer } from './en
  * How often a copy is flushed. The op flushes it at the end anyway, but earlier flushes let the disk work meanwhile.
  */
 const BLOCKS_PER_FLUSH = 16;
-/** An entry's file is created a moment after the store has answered. */
+/**
+ * The time allowed between a store's response and the creation of the cache entry's file. It is added to an entry's
+ * age.
+ */
 const CREATION_DELAY_MS = 2_000;
 
 class DamagedEntry extends Error {
   readonly code = 'damaged';
 }
 
-/** An open entry. It stays readable if it is evicted or replaced. */
+/** An open entry of the source cache. It stays readable if it is evicted or replaced. */
 export class CachedSource {
   private constructor(
     private readonly path: string,
     private readonly file: FileHandle,
     /** The stats of `file`, which holds the content. */
     private readonly stats: Stats,
-    /** The inode of the file that holds the trailer. */
+    /** The inode of the file that holds the entry's trailer (its metadata; see entry-trailer.ts). */
     private readonly inode: number,
     readonly facts: SourceFacts,
   ) {}
@@ -44,8 +50,8 @@ export class CachedSource {
       const { size, ino } = stats;
       const trailer = Buffer.alloc(TRAILER_BYTES);
       await file.read(trailer, 0, TRAILER_BYTES, Math.max(0, size - TRAILER_BYTES));
-      // Reopen the entry if it was replaced. Its first pin renames a new file over it and then truncates the old one,
-      // so these bytes may not be the trailer.
+      // Reopen the entry if its file was replaced meanwhile. Pinning an entry for the first time renames a new file
+      // over the entry and truncates the old file, so the bytes just read may not be the trailer.
       if (inodeOf(path) !== ino) {
         await file.close();
         return await CachedSource.open(path);
@@ -58,7 +64,8 @@ export class CachedSource {
         file = await open(contentPathOf(path), flags);
         stats = await file.stat();
       }
-      // After a crash in `#detachTrailer`, a content file still ends with the trailer.
+      // Accept a separate content file with or without the trailer, because a crash in `#detachTrailer` leaves the
+      // trailer there.
       if (stats.size !== facts.bytes + TRAILER_BYTES && !(isApart && stats.size === facts.bytes))
         throw new DamagedEntry();
       return new CachedSource(path, file, stats, ino, facts);
@@ -81,8 +88,9 @@ export class CachedSource {
   }
 
   /**
-   * Reads, checks and writes in one pass. The target gets its name only if the checksum and `check` agree.
-   * `onBytes` may throw to end the copy. @throws DamagedEntry, or the error of either file
+   * Copies the entry to the target, and verifies it in the same pass. The target gets its name only if the content
+   * passes both the stored checksum and `check`. `onBytes` may throw to end the copy.
+   * @throws DamagedEntry, or the error of either file
    */
   async copyTo(
     target: Pick<TargetFile, 'create' | 'clone'>,
@@ -100,8 +108,8 @@ export class CachedSource {
   }
 
   /**
-   * Makes a reflink, and retries if needed. A reflink is made by path, and a first pin may move the trailer to that
-   * path.
+   * Makes a reflink of the entry's content. It retries if the file at the content's path was replaced meanwhile, as
+   * happens when another job pins the entry for the first time.
    */
   async #clone(target: Pick<TargetFile, 'clone'>): Promise<(IncomingFile & Pick<OutgoingFile, 'read'>) | undefined> {
     const from = this.#contentPath();
@@ -143,7 +151,8 @@ export class CachedSource {
       renameSync(trailerPath, this.path);
       await flushFolder(dirname(this.path));
     } else rmSync(trailerPath);
-    // A second truncation would change the modification time, which fails another job's upload of its pin.
+    // Cut the trailer off the content only if no other job has done so. Truncating again would change the modification
+    // time, and another job that is uploading this file would then fail because the file seems to have changed.
     if (lstatSync(pinPath).size > this.facts.bytes) truncateSync(pinPath, this.facts.bytes);
   }
 
@@ -153,7 +162,7 @@ export class CachedSource {
       if (inodeOf(this.path) === this.inode) rmSync(this.path);
       if (inodeOf(contentPathOf(this.path)) === this.stats.ino) rmSync(contentPathOf(this.path));
     } catch {
-      // An entry that remains is checked again at its next use.
+      // Ignore the error, because an entry that could not be removed is verified again at its next use.
     }
   }
 
@@ -168,7 +177,7 @@ export class CachedSource {
 
   /**
    * Reads and verifies the content, and writes it to `to` if that is given.
-   * @throws DamagedEntry unless the checksum and `check` agree
+   * @throws DamagedEntry unless the content passes both the stored checksum and `check`
    */
   async #pass(
     from: Pick<OutgoingFile, 'read'>,

@@ -1,12 +1,16 @@
 /**
  * Keeps the content of a pinned entry in a file of its own, because a program must not see the entry's trailer. The
- * entry's name then holds only the trailer. The content file is never written again, and keeps its modification time.
+ * file under the entry's own name then holds only that trailer, which is its metadata. The content file is never
+ * written again, and keeps its modification time.
  */
 import { linkSync, renameSync, rmSync, type Stats } from 'node:fs';
 import { SOURCE_CONTENT } from '@reelhost/daemon/internal';
 import type { SourceFacts } from './entry-trailer.js';
 
-/** A smaller source is copied instead of pinned, which is as fast, and verifies it at each use. */
+/**
+ * A source below this size is copied instead of pinned. Copying is just as fast at that size, and verifies the source
+ * at each use.
+ */
 export const MIN_PINNED_BYTES = 1024 ** 2;
 const MAX_VERIFIED = 10_000;
 
@@ -14,12 +18,12 @@ export function contentPathOf(entryPath: string): string {
   return `${entryPath}${SOURCE_CONTENT}`;
 }
 
-/** Makes a pin's file the content of an entry, in one step. */
+/** Atomically makes the file at `pinPath` the content file of a cache entry. */
 export function publishContent(pinPath: string, entryPath: string): void {
   const temporary = `${pinPath}.content`;
   linkSync(pinPath, temporary);
   renameSync(temporary, contentPathOf(entryPath));
-  // The temporary name remains if both names were links to one file, because such a rename does nothing.
+  // Remove the temporary name, because the rename does nothing if both names are already links to one file.
   rmSync(temporary, { force: true });
 }
 

@@ -1,7 +1,8 @@
 /**
  * Reads and writes the trailer of a cache entry. An entry is the object's bytes followed by a trailer. So one rename
- * publishes both, and a reflink can share the blocks. Nothing is flushed: the trailer has a checksum that covers the
- * entry's name, and one for the bytes. An entry that has been pinned keeps its bytes apart, see entry-content.ts.
+ * publishes both, and a reflink can share the object's blocks. Nothing is flushed, because two checksums reveal damage:
+ * one covers the trailer and the entry's name, and the other covers the object's bytes. An entry that has been pinned
+ * keeps its bytes apart, see entry-content.ts.
  */
 import { createHash } from 'node:crypto';
 
@@ -15,8 +16,8 @@ export interface SourceFacts {
   /** A checksum of the content. It only has to detect damage, and SHA-256 would take longer than the copy. */
   readonly crc32: number;
   /**
-   * Set if the ETag passed the rules for times and digests when it was cached. If not, as in 0.3.0, each use checks
-   * them.
+   * Set if the ETag was checked against the object's modification time and digest when the entry was cached. If it is
+   * missing, as in entries from 0.3.0, each use of the entry repeats those checks.
    */
   readonly isValidated?: true;
 }

@@ -1,6 +1,7 @@
 /**
- * Writes an entry from the bytes of a download as they arrive, never from the session's file. Its unfinished file also
- * tells other jobs that the object is on its way. After any failure it gives up, and the download continues without it.
+ * Writes a new entry of the source cache from the bytes of a download as they arrive, never from the session's file.
+ * The entry's unfinished file also shows other jobs that the object is being downloaded. After any failure the entry is
+ * abandoned, and the download continues uncached.
  *
  * If the download goes into a pin, that file becomes the entry's content. The unfinished file then stays sparse, and
  * holds the count of received bytes where its trailer would be.
@@ -19,23 +20,26 @@ export interface EntryPlan {
   readonly unfinishedPath: string;
   readonly etag: string;
   readonly declaredBytes: number | undefined;
-  /** If set, the entry is kept only if its content passes. */
+  /** If set, the cache entry is kept only if its content passes this check. */
   readonly check: DigestCheck | undefined;
   /** False if the ETag claims a digest that `check` does not compare. */
   readonly isValidated: boolean;
   /**
-   * True if the last download of this key group (`SourceKey.group`) contradicted its ETag. `check` then runs to the end
-   * even if the entry is abandoned, because only a passed check clears that doubt.
+   * True if the last download from the same bucket or object (`SourceKey.group`) did not match the digest in its ETag.
+   * `check` then runs to the end even if the entry is abandoned, because only a passed check clears this flag.
    */
   readonly isDoubted: boolean;
   readonly verified: VerifiedContent;
   onChecked(hasPassed: boolean): void;
-  /** Makes space for the unfinished file, which already has this length. Returns false if it does not fit. */
+  /**
+   * Makes space in the cache for the entry's unfinished file, which already has this length. Returns false if it does
+   * not fit.
+   */
   admit(bytes: number): boolean;
   onFailure(error: unknown): void;
 }
 
-/** A body of unknown length requests more space each time it has grown by this much. */
+/** If a body's length is unknown, more cache space is requested each time the body has grown by this much. */
 const STEP_BYTES = 4 * 1024 ** 2;
 
 export class NewEntry {
@@ -52,7 +56,7 @@ export class NewEntry {
     this.#file = file;
   }
 
-  /** @throws EEXIST if another download is writing it, or another error of the file system */
+  /** @throws EEXIST if another download is writing the same entry, or another error of the file system */
   static async begin(plan: EntryPlan): Promise<NewEntry> {
     const entry = new NewEntry(plan, await open(plan.unfinishedPath, 'wx', 0o600));
     await entry.#whileWanted(async (file) => {
@@ -62,7 +66,8 @@ export class NewEntry {
   }
 
   /**
-   * Makes a pin the entry's content. Call it before `write`, and finish the pin before `keep`.
+   * Uses the pin's file as the cache entry's content, instead of writing a second copy. Call it before `write`, and
+   * finish the pin before `keep`.
    * @returns false if the pin cannot be linked
    */
   adopt(pinPath: string): boolean {
@@ -121,7 +126,7 @@ export class NewEntry {
     const file = this.#file;
     this.#file = undefined;
     try {
-      // After a takeover the name belongs to another download.
+      // Remove the path only if it still names this file, because another download may have taken the path over.
       if (file !== undefined && isLinked(file)) rmSync(this.plan.unfinishedPath, { force: true });
     } catch (error) {
       this.plan.onFailure(error);
@@ -133,7 +138,10 @@ export class NewEntry {
     return this.#file !== undefined || this.plan.isDoubted;
   }
 
-  /** Extends the file before it requests the space, so that other processes count it when they evict. */
+  /**
+   * Extends the unfinished file, and then requests space for it in the cache. In this order, other processes count the
+   * new length when they evict entries.
+   */
   async #grow(file: FileHandle, bytes: number): Promise<boolean> {
     await file.truncate(bytes + TRAILER_BYTES);
     this.#admittedBytes = bytes;

@@ -26,7 +26,7 @@ import { NewEntry, receivedBytes } from './new-entry.js';
 export interface SourceCacheOptions {
   /** The cache's size limit. If undefined, the host's default applies, and 0 disables the cache. */
   readonly limitBytes: number | undefined;
-  /** Free space below which jobs fail. */
+  /** The free disk space, in bytes, below which jobs fail. */
   readonly reserveBytes: number;
   readonly log: Pick<Logger, 'info' | 'warn'>;
 }
@@ -39,15 +39,19 @@ export interface OtherDownload {
 
 const FOLLOW_MS = 25;
 /**
- * The disk is checked again before a program that writes this fast has used up the spare space. A faster program can
- * still get ENOSPC, and so can one that writes while every entry is pinned and the checks are rare.
+ * The write rate that sets how soon the disk is checked again: before a program at this rate could use up the spare
+ * space. A faster program can still get ENOSPC. So can one that writes while every cache entry is pinned, because
+ * checks are rare then.
  */
 const FASTEST_BYTES_PER_MS = 4e6;
 const POLL_MS = { minimum: 10, maximum: 500 };
 const MAX_DOUBTED = 1_000;
 
 export class SourceCache {
-  /** The key groups whose last download contradicted its ETag. Their next download might fail that check too. */
+  /**
+   * The buckets or objects (`SourceKey.group`) whose last download did not match the digest in its ETag. Their next
+   * download might fail that check too.
+   */
   readonly doubted = new Set<string>();
   readonly verified = new VerifiedContent();
 
@@ -68,7 +72,7 @@ export class SourceCache {
   }
 
   /**
-   * If space is short, waits until the disk shows the space that any process has just evicted, or until `signal` fires.
+   * If disk space is short, waits until the space of recently evicted entries shows as free, or until `signal` fires.
    */
   async settle(signal: AbortSignal): Promise<void> {
     if (this.folder.slackBytes(this.options.reserveBytes) >= 0) return;
@@ -85,7 +89,8 @@ export class SourceCache {
     const poll = (): void => {
       const laggingBytes = this.folder.giveWay(this.options.reserveBytes);
       const slackBytes = this.folder.slackBytes(this.options.reserveBytes);
-      // Free space may have risen or fallen since the eviction, so both reads must show the shortage.
+      // Count the cache as exhausted only if both the eviction and the read after it show a shortage, because free
+      // space may have changed in between.
       const isExhausted = this.folder.isExhausted && laggingBytes === 0 && slackBytes < 0;
       const ms = isExhausted ? POLL_MS.maximum : slackBytes / FASTEST_BYTES_PER_MS;
       timer = setTimeout(poll, Math.min(POLL_MS.maximum, Math.max(POLL_MS.minimum, ms)));
@@ -152,7 +157,8 @@ export class SourceSlot {
   }
 
   /**
-   * Begins an entry for the body of a 200 if it may be cached and fits, or returns another download that has begun it.
+   * Begins a cache entry for the body of a 200 response, if the body may be cached and fits. If another download has
+   * already begun that entry, it returns that download.
    */
   async begin(
     headers: IncomingHttpHeaders,
@@ -161,11 +167,13 @@ export class SourceSlot {
     const etag = keepableEtag(headers);
     if (etag === undefined || (declaredBytes ?? 0) + TRAILER_BYTES > this.limitBytes) return undefined;
     const { name, sharedName = name, isByContent, group } = this.key;
-    // An op's own digest detects damage in transit, so the ETag is then checked only if it must identify the content.
+    // If the op names a SHA-256, that already detects damage in transit. The digest in the ETag is then checked only if
+    // several paths share the cache entry.
     const claimed = isByContent || this.sha256 === undefined ? claimedDigest(etag, headers) : undefined;
     if (isByContent && (claimed === undefined || (claimed.length > 32 && claimed !== this.sha256))) return undefined;
     const isDoubted = claimed !== undefined && this.cache.doubted.has(group);
-    // A doubted download gets a random name, so that no other job waits for it.
+    // If the last download of this group did not match its ETag, use a random name, so that no other job waits for an
+    // entry that may be discarded.
     const version = isDoubted ? randomUUID() : createHash('sha256').update(etag).digest('hex').slice(0, 16);
     const path = join(this.cache.folder.path, isUniqueEtag(etag) ? sharedName : name);
     const unfinishedPath = `${path}.${version}${UNFINISHED_SOURCE}`;
@@ -196,8 +204,8 @@ export class SourceSlot {
   }
 
   /**
-   * Whether an entry fits the cache's limit, and the disk beside the session's file. It may evict others to meet the
-   * limit, but not for an entry that could not stay.
+   * Whether a new entry fits both the cache's size limit and the disk, which must also hold the session's file. It may
+   * evict other entries to meet the limit, but not for an entry that could not be kept anyway.
    */
   #admit(bytes: number, comingBytes: number, mayEvict: boolean): boolean {
     const { folder, options } = this.cache;
@@ -231,7 +239,10 @@ async function follow(path: string, signal: AbortSignal, onBytes: (bytes: number
   }
 }
 
-/** Returns how many bytes an unfinished entry has received. A killed writer looks like one whose store has stalled. */
+/**
+ * Returns how many bytes an unfinished entry has received. A download whose process was killed is reported as `stalled`
+ * too.
+ */
 function progressOf(path: string): number | 'stalled' | 'gone' {
   try {
     const { mtimeMs } = lstatSync(path);

@@ -4,14 +4,14 @@
  * literal.
  */
 export const ENGINE_PHRASES = {
-  /** The engine reports a bad upload, not a fault of the platform. */
+  /** On this phrase, ReelBolt's engine reports a bad upload instead of a fault of the platform. */
   refusedContent: 'not on whitelist',
-  /** The engine reports a lost artifact. */
+  /** On this phrase, ReelBolt's engine reports a lost artifact. */
   missingObject: 'the object store answered 404',
-  /** The engine renders again with one browser tab. */
+  /** On this phrase, ReelBolt's engine renders again with one browser tab. */
   outOfMemory: 'out of memory',
-  /** The engine tells its agent to check the layout with stills. */
+  /** On this phrase, ReelBolt's engine tells its agent to check the layout with still images. */
   commandUnavailable: 'not allowed',
-  /** The engine tells its agent which commands exist. */
+  /** On this phrase, ReelBolt's engine tells its agent which commands exist. */
   refusedCommand: 'command not allowed',
 } as const;

@@ -62,14 +62,14 @@ export class HeadBuffer {
   }
 }
 
-/** Drops the continuation bytes a cut left at the front: at most three. */
+/** Drops up to three UTF-8 continuation bytes from the front, where a cut has split a character. */
 export function alignStart(bytes: Uint8Array): Uint8Array {
   let from = 0;
   while (from < 3 && from < bytes.length && ((bytes[from] ?? 0) & 0xc0) === 0x80) from += 1;
   return bytes.subarray(from);
 }
 
-/** Drops an unfinished character a cut left at the end: at most three bytes. */
+/** Drops an unfinished UTF-8 character, of up to three bytes, from the end of bytes that were cut off. */
 export function alignEnd(bytes: Uint8Array): Uint8Array {
   for (let back = 1; back <= 3 && back <= bytes.length; back += 1) {
     const byte = bytes[bytes.length - back] ?? 0;
@@ -81,8 +81,9 @@ export function alignEnd(bytes: Uint8Array): Uint8Array {
 }
 
 /**
- * Writes real paths the way the session sees them: `<root>/a.mp4` → `a.mp4`, the root itself → `.`. Longest root first.
- * Where a root is only the middle of something longer (`https://host/session/1`), it is left alone.
+ * Rewrites the real paths in a text as paths relative to the session's folders (`roots`), so `<root>/a.mp4` becomes
+ * `a.mp4`, and `<root>` becomes `.`. The longest folder is replaced first. A match in the middle of something longer,
+ * such as `https://host/session/1`, is left alone.
  */
 export function relativePaths(text: string, roots: readonly string[]): string {
   const longestFirst = [...roots].filter((each) => each.length > 1).sort((a, b) => b.length - a.length);

@@ -1,9 +1,10 @@
 /**
  * Decides what the answer of an object store means, and how long to wait before the next try.
  *
- * The executor tries again when that can help: after connection faults, interim answers, and errors that the store calls
- * transient. It tries an expired or refused URL once (403, or 400 with ExpiredRequest). The engine can mint a new URL, so
- * the op's error is retryable. It follows no redirect: the URL grants one object at one host.
+ * The executor tries again when that can help: after connection faults, interim answers, and errors that the store
+ * calls transient. It does not retry an expired or refused URL (403, or 400 with ExpiredRequest), but the op's error is
+ * retryable, because the engine client can sign a new URL. It follows no redirect: the URL grants one object at one
+ * host.
  */
 import { isTransientStoreAnswer } from '@reelhost/media';
 import { MAX_RETRY_AFTER_MS } from '@reelhost/media/internal';
@@ -59,7 +60,8 @@ export function judgeAnswer(status: number, body: string): AnswerMeaning {
 
 /**
  * Returns the milliseconds until try number `next` (2 is the first retry), or undefined if there is no further try.
- * `random` is in [0, 1); `retryAfterMs` is what the store asked for. If that is too long, the transfer fails at once.
+ * `random` is in [0, 1); `retryAfterMs` is what the store asked for. If the store asks for too long a wait, the
+ * transfer fails at once.
  */
 export function delayBefore(next: number, random: number, retryAfterMs?: number): number | undefined {
   if (next > MAX_TRIES) return undefined;

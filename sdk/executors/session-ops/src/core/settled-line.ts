@@ -4,15 +4,15 @@
  */
 import { lastErrorLine } from '@reelhost/daemon/last-error-line';
 
-/** Longest reason in a line, in characters. */
+/** The maximum length of the failure reason in a log line, in characters. */
 const MAX_REASON = 300;
 
 /** How an op ended: with its result, or with what it threw. */
 export type OpOutcome = { readonly result: Readonly<Record<string, unknown>> } | { readonly error: unknown };
 
 /**
- * Returns the level and the fields of the line. `jobId` is the gateway's id when the order names it, so that one search
- * finds a job in every log.
+ * Returns the level and the fields of the log line for an op that has ended. The field `jobId` is the gateway's job id
+ * if the op's request (`order`) has one, so that one search finds the job in every log.
  */
 export function settledLine(
   order: Readonly<Record<string, unknown>>,

@@ -16,8 +16,8 @@ const LIST_PAGE_BYTES = 1024 ** 2;
 const statArgs = z.object({ path: z.string() });
 
 /**
- * {path, maxBytes} → {content, encoding, bytes}. `utf8` when the bytes are valid UTF-8, else `base64`. Text of
- * many control characters is shorter as `base64`.
+ * {path, maxBytes} → {content, encoding, bytes}. The encoding is `utf8` for valid UTF-8, and otherwise `base64`. Text
+ * with many control characters may be sent as `base64` too, which is shorter.
  * @throws TaskError file_too_large when the file, or the answer as JSON, is larger than allowed: never a silent short
  * read.
  */

@@ -27,23 +27,33 @@ export interface Services {
   resources: ResourceWatch;
   /** The name of the executor, for advice about its configuration. */
   executorName?: string;
-  /** The CPU priority of the ops' programs. */
+  /** The CPU priority of the programs that ops run. */
   priority: Priority | 'normal';
-  /** Suspends programs while this host may not work. */
+  /** Suspends programs while a pause forbids work on this host. */
   hold: WorkHold;
-  /** The bytes that the executor's ops need besides the host's reserve. The source cache leaves them free. */
+  /**
+   * The disk space that the executor's ops need in addition to the space reserved for the host. The source cache leaves
+   * it free.
+   */
   diskReserveBytes?: number;
-  /** Returns the host's source cache, whose location and reserve follow from the broker's terms. */
+  /**
+   * Returns the host's source cache, whose folder and reserved disk space follow from the settings that the broker has
+   * sent (`terms`).
+   */
   sourceCache?(terms: {
     readonly sessionsDir: string | undefined;
     readonly hostReserveBytes: number;
   }): SourceCache | undefined;
   /**
-   * Whether the executor's programs run in a sandbox that protects the content and mode of a pinned source. If so, its
-   * own ops must show the pins, and unpin what they write. Otherwise they only ever see copies.
+   * Whether the executor's programs run in a sandbox that protects the content and mode of a pinned source. If so, the
+   * executor's own ops must make the pins visible in that sandbox, and unpin any file that they write. Otherwise those
+   * ops only ever see copies.
    */
   canPin?(): boolean;
-  /** Opens the files of a session that do not lie in its folder on the host. It is called for every op, by name. */
+  /**
+   * Opens the files of a session that do not lie in its folder on the host. It is called for every op, with the op's
+   * name.
+   */
   openFiles?(
     session: { id: string; dir: string; spec?: unknown },
     op: string,
@@ -64,8 +74,8 @@ export interface OpRun<S extends Services = Services> {
   cache?: SourceCache | undefined;
   signal: AbortSignal;
   /**
-   * The time limit that a gateway counts even while the work is suspended. It is infinite if the limit is suspended
-   * too.
+   * The op's time limit at a gateway, whose clock runs even while the work is suspended. It is infinite if the op's
+   * limit pauses during a suspension.
    */
   timeLimitMs: number;
   /** The gateway's id of the job that this op belongs to. */
@@ -78,7 +88,7 @@ export interface OpRun<S extends Services = Services> {
    * @throws the reason of `signal`
    */
   waitForDisks?(): Promise<void>;
-  /** While this returns false, the executor does not scan the folder of a running program. */
+  /** While this returns false, the executor skips its periodic size checks of the folder in which a program runs. */
   mayExceedBounds?: () => Promise<boolean>;
   services: S;
 }
@@ -89,9 +99,9 @@ export type Op<S extends Services = Services> = (args: unknown, run: OpRun<S>) =
 /** Ops by name. An undefined entry removes an op that sessions have by default. */
 export type OpTable<S extends Services = Services> = Readonly<Record<string, Op<S> | undefined>>;
 
-/** Largest inline answer of `read` and `ffprobe`, bytes (the remote payload limit). */
+/** The maximum size in bytes of an answer of `read` or `ffprobe`, which is the remote protocol's payload limit. */
 export const MAX_INLINE_BYTES = 4_194_304;
-/** What the envelope around an inline answer may need: ids, the job token, the end of the log. */
+/** The bytes allowed for the rest of the message around an op's answer: ids, the job token and the end of the log. */
 export const ENVELOPE_BYTES = 24 * 1024;
 
 /** @throws TaskError `invalid_args` naming the first field that is wrong. */

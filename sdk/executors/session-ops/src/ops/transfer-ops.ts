@@ -1,7 +1,7 @@
 /**
  * Implements `stage`, which downloads an object into the session, and `publish`, which uploads a file from it. Both
  * stream, hash in the same pass and report progress. `stage` takes the bytes from the source cache if the store
- * confirms them.
+ * confirms that the object is unchanged.
  */
 import { TaskError } from '@reelhost/sdk';
 import { z } from 'zod';
@@ -99,7 +99,8 @@ function opError(error: unknown, failed: string, tooLarge: string, run: OpRun): 
     case 'aborted':
       return abortReason(run.signal);
     case 'failed': {
-      // The network rule is this host's own setting, so the work may succeed on another one.
+      // A refused address is retryable, because the allowed addresses are this host's own setting, and another host may
+      // allow it.
       const retryable = error.retryable || error.detail === 'address_not_allowed';
       return new TaskError(failed, error.message, { retryable, cause: error, ...details });
     }

@@ -16,8 +16,9 @@ export function childEnvironment(options: {
     TMPDIR: options.temporary,
     LANG: 'C.UTF-8',
     LC_ALL: 'C.UTF-8',
-    // Any value makes glibc skip its iconv cache, through which static builds load the host's modules and crash on
-    // MPEG-TS. `/dev/null` can never be a folder with modules.
+    // Set GCONV_PATH so that static builds of ffmpeg do not crash on MPEG-TS. They would find the host's character set
+    // modules through glibc's iconv cache, which glibc skips if this variable has any value. `/dev/null` is a safe
+    // value, because it can never be a folder with modules.
     GCONV_PATH: '/dev/null',
     AV_LOG_FORCE_NOCOLOR: '1',
     ...(options.fontconfigFile === undefined ? {} : { FONTCONFIG_FILE: options.fontconfigFile }),

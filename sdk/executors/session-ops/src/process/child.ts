@@ -2,9 +2,9 @@
  * Runs one program: no shell, no input, an environment built from nothing, a process group of its own. Memory stays
  * bounded, however much the program prints.
  *
- * Order of events: start → the guardian learns of it → output goes to the caller as it comes → `exit` → the grace of
- * leftovers, if any → the rest of the tree is killed → the pipes are drained, at most DRAIN_MS → outcome. A run ends
- * with `exit` and not with `close`, because a grandchild may hold the pipe open.
+ * Order of events: start → the guard is notified → output goes to the caller as it comes → `exit` → leftover processes
+ * get their grace period, if any → the rest of the process tree is killed → the pipes are drained, at most DRAIN_MS →
+ * outcome. A run ends with `exit` and not with `close`, because a grandchild may hold the pipe open.
  *
  * An abort or a time limit sends SIGTERM to the tree, and SIGKILL after KILL_AFTER_MS. A limit violation sends SIGKILL
  * at once. The outcome comes when the tree is gone.
@@ -25,10 +25,13 @@ import { KILL_AFTER_MS, type ProcessTree, signalTree, sweepTree } from './proces
 const DRAIN_MS = 1_500;
 /** The minimum delay between timeout checks, so a program suspended just before its timeout causes no busy loop. */
 const MIN_RECHECK_MS = 100;
-/** The descriptor of `onProgress`. 3 and 4 are for `inputs`. */
+/** The descriptor on which a program writes the progress that `onProgress` receives. 3 and 4 are for `inputs`. */
 export const PROGRESS_FD = 5;
 
-/** The streams of a program in the user's pipeline. It gets the sockets themselves, so a slow reader slows it down. */
+/**
+ * The standard streams of a program that is part of the user's shell pipeline. The program gets the sockets themselves,
+ * so a slow reader slows it down.
+ */
 export interface ChildStdio {
   /** The standard input, as a socket or a descriptor. */
   stdin?: Socket | number | undefined;
@@ -39,7 +42,7 @@ export interface ChildStdio {
   onProgress?: ((chunk: Buffer) => void) | undefined;
 }
 
-/** What to run. Paths are absolute; `env` is the whole environment (the marker is added). */
+/** What to run. Paths are absolute; `env` is the whole environment (only the variable with `marker` is added). */
 export interface ChildRequest {
   program: string;
   argv: readonly string[];
@@ -56,27 +59,33 @@ export interface ChildRequest {
   umask?: number | undefined;
   /** The program's `oom_score_adj` on Linux. It defaults to that of this process. */
   oomScore?: number | undefined;
-  /** Aborting it stops the tree; the outcome then has `stopped`. */
+  /** Aborting this signal stops the program's process tree, and sets `stopped` in the outcome. */
   signal?: AbortSignal;
   /** The run's time limit in milliseconds. There is none if it is 0 or absent. */
   timeoutMs?: number;
-  /** Receives a function that stops the tree for a reason of the caller's (a quota). */
+  /**
+   * Called once the program has started. With `stop`, the caller can end the process tree, for example over a quota.
+   */
   onStarted?: (pid: number, stop: (reason: StopReason) => void, tree: ProcessTree) => void;
   killAfterMs?: number;
   /**
-   * Until this signal fires, only the program's group and its descendants are killed and awaited. The daemons that it
-   * has started then outlive the run and this process. An abort or a timeout sends them just the SIGTERM, and the
-   * caller must end them. If this signal then fires, they are killed, even if the run has returned.
+   * Until this signal fires, only the program's process group and its descendants are killed and awaited. Daemons that
+   * the program has started therefore outlive the run and this process. An abort or a timeout sends the daemons only
+   * SIGTERM, and the caller must end them. If this signal fires after that, they are killed, even if the run has
+   * returned.
    */
   sparesDaemonsUntil?: AbortSignal | undefined;
-  /** If this process dies before it has stopped the run, the guardian sends SIGTERM shortly before its SIGKILL. */
+  /** If this process dies before it has stopped the run, the guard sends SIGTERM shortly before its SIGKILL. */
   terminatesAtCrash?: boolean;
   /**
    * Gives the processes that a trusted program leaves behind a grace period, followed by SIGTERM. By default they are
    * killed at once.
    */
   leftovers?: LeftoverGrace;
-  /** Connects the run to a task's sandbox. Leftover processes there may finish too, but none can leave the tree. */
+  /**
+   * Connects the run to a task's sandbox. Leftover processes in the sandbox also get their grace period, but none can
+   * escape from the process tree.
+   */
   sandbox?: SandboxLink;
   /**
    * Hides the descriptors that this process has inherited, so that the program does not get them. `sandbox` implies it.
@@ -98,7 +107,7 @@ export type ChildOutcome =
       durationMs: number;
       /** False when some process of the tree survived SIGKILL for seconds. */
       treeGone: boolean;
-      /** The names of the processes that outlasted the grace of `leftovers`. */
+      /** The names of the leftover processes that were still running after their grace period. */
       killed?: readonly string[];
       /** Set if the tree got SIGKILL because it was still running this many milliseconds after SIGTERM. */
       killedAfterMs?: number;
@@ -151,7 +160,8 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
     stopped = reason;
     // A program that has exceeded a limit gets no grace period.
     if (reason === 'bound') return void signalTree(tree, 'SIGKILL');
-    // Withdraw the guardian's SIGTERM, because a second one could interrupt a save.
+    // Cancel the SIGTERM that the guard would send at a crash, because a second SIGTERM could interrupt the program
+    // while it saves.
     if (request.terminatesAtCrash === true) guardian?.watch(pid, marker);
     terminate(tree);
     const graceMs = request.killAfterMs ?? KILL_AFTER_MS;
@@ -175,7 +185,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   for (const socket of sockets) socket.destroy();
   const isClear =
     leftovers !== undefined && (tree.init ? await isTakenDown(tree.init) : hasLeftNothing(tree, forksBefore));
-  // After a stop, the remaining processes have until its SIGKILL to write their last output.
+  // Wait for leftover processes. If the run was stopped, they can write their last output until SIGKILL is sent.
   const killed = leftovers === undefined || isClear ? [] : await awaitLeftovers(treeToKill(), leftovers);
   exited = true;
   if (killed.length > 0 && stopped === null) {

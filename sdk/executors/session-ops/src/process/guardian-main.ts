@@ -4,15 +4,16 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { kill, TERMINATE_PREFIX } from './marker.js';
 import { type ProcessTree, sweepTree } from './process-tree.js';
 
-/** The time that a container's client has to pass SIGTERM on. */
+/** How long a `docker` client gets to pass SIGTERM on to its container. */
 const PASS_ON_MS = 500;
 
-/** The guard's read ends of the output FIFOs of each container's client. */
+/** The guard's read ends of the output FIFOs of each `docker` client, by process group. */
 const readersByGroup = new Map<number, number[]>();
 
 /**
- * Keeps the output of a container's client open, or it would die of SIGPIPE before it has passed SIGTERM on. The FIFOs
- * must still break if the guard is killed too, because Docker cannot stop a container whose client is stuck in a write.
+ * Keeps the output FIFOs of a `docker` client open in the guard, because the client would otherwise die of SIGPIPE
+ * before it has passed SIGTERM on. The FIFOs must still break if the guard is killed too, because Docker cannot stop a
+ * container whose client is stuck in a write.
  */
 export function onGroupChange(leader: number, marker: string | undefined): void {
   for (const reader of readersByGroup.get(leader) ?? []) closeSync(reader);
@@ -24,7 +25,10 @@ export function onGroupChange(leader: number, marker: string | undefined): void 
     );
 }
 
-/** Undefined if the process has ended, or if the stream is not one of the executor's FIFOs, which are unlinked. */
+/**
+ * Opens a process's output stream for reading. Returns undefined if the process has ended, or if the stream is not one
+ * of the executor's FIFOs, which are unlinked.
+ */
 function openReader(stream: string): number | undefined {
   try {
     if (!readlinkSync(stream).endsWith(' (deleted)')) return undefined;
@@ -34,18 +38,18 @@ function openReader(stream: string): number | undefined {
   }
 }
 
-/** Kills every tree that is still listed, and everything with the executor's marker. */
+/** Kills every process tree that is still registered with the guard, and every process with the executor's marker. */
 export async function sweep(
   markersByGroup: ReadonlyMap<number, string>,
   owner: string,
   trusted?: string,
 ): Promise<void> {
   const trees: ProcessTree[] = [...markersByGroup].map(([leader, marker]) => ({ leader, marker }));
-  // The owner's marker also finds a child that started just as the executor died, and so was never listed. Validate it
-  // first, because a malformed marker could match every executor's children.
+  // Search by the executor's marker prefix too, to find a child that started just as the executor died, and so was
+  // never registered. Validate the prefix first, because a malformed marker could match every executor's children.
   if (/^\d+:\w+:\d*:[0-9a-f]{16}:$/.test(owner)) trees.push({ marker: owner });
   const asked = trees.filter(({ marker }) => marker.startsWith(TERMINATE_PREFIX));
-  // Send SIGCONT too, because a container's client may be suspended.
+  // Send SIGCONT too, because a `docker` client may be suspended.
   for (const { leader = 0 } of asked) for (const signal of ['SIGTERM', 'SIGCONT'] as const) kill(-leader, signal);
   const end = async (tree: ProcessTree): Promise<void> => {
     if (asked.includes(tree)) await wait(PASS_ON_MS);

@@ -1,5 +1,6 @@
 /**
- * Hides descriptors that the host's starter has left open in it. A child would inherit them, even through a sandbox.
+ * Hides the file descriptors that this process has inherited from whatever started the host. A child would otherwise
+ * inherit them too, even through a sandbox.
  */
 import { existsSync, openSync, readdirSync, readFileSync } from 'node:fs';
 
@@ -11,7 +12,7 @@ let inherited: { readonly fds: readonly number[]; readonly cover: number } | und
 
 /** Returns the entries of `stdio`, from the descriptor `first` on, that replace each inherited file by /dev/null. */
 export function coversFrom(first: number): (number | 'ignore')[] {
-  // Loading the resolver may open /dev/urandom without close-on-exec, so that must happen before the search.
+  // Load the DNS module before listing the descriptors, because loading it may open /dev/urandom without close-on-exec.
   process.getBuiltinModule('node:dns');
   inherited ??= {
     fds: existsSync(OWN_FILES) ? readdirSync(OWN_FILES).map(Number).filter(isInherited) : [],

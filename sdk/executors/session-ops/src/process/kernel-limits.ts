@@ -29,15 +29,16 @@ export interface Command {
 export function limited<C extends Command>(command: C, fileBytes: number, threads = 0): C {
   if (PRLIMIT === undefined) return command;
   const size = Number.isSafeInteger(fileBytes) ? [`--fsize=${fileBytes}`] : [];
-  // `--data` counts reserved memory too, such as thread stacks, so a container's limit would be too tight for it.
+  // Base `--data` on the machine's whole memory. It also counts memory that is only reserved, such as thread stacks, so
+  // a container's memory limit would be too tight.
   const limits = [...size, `--nofile=${OPEN_FILES}`, `--data=${totalmem() + threads * STACK_BYTES}`, '--core=0'];
   return { ...command, program: PRLIMIT, argv: [...limits, '--', command.program, ...command.argv] };
 }
 
 /**
  * Lowers the CPU priority of a program that has just started. If `isExpendable`, the kernel also kills it first when
- * memory runs out. `isNiced` says that it starts under `nice`, whose increment would add to a priority that is set
- * here.
+ * memory runs out. `isNiced` says that the program starts under `nice`. Its niceness is then not set here, because the
+ * two values would add up.
  */
 export function yieldToOthers(pid: number, priority: Priority | 'normal', isNiced = false, isExpendable = true): void {
   if (priority === 'normal') return;
@@ -54,7 +55,7 @@ export function yieldToOthers(pid: number, priority: Priority | 'normal', isNice
 
 /**
  * Calls `spawn` so that its child inherits this `oom_score_adj`. Setting it afterwards would miss the child's first
- * children, and overwrite a score that it has set itself.
+ * children, and overwrite a score that the child has set itself.
  */
 export function withOomScore<T>(score: number | undefined, spawn: () => T): T {
   const file = '/proc/self/oom_score_adj';
@@ -80,7 +81,8 @@ function setOomScore(pid: number | 'self', score: number): void {
 
 /**
  * Lowers the CPU priority of these processes' kernel sessions. Linux shares the processor between sessions first, and a
- * niceness counts only inside one. Every sandbox has a session of its own, so this is repeated while a program runs.
+ * process's niceness counts only within its session. Every sandbox has a session of its own, so this is repeated while
+ * a program runs.
  */
 export function yieldSessions(pids: readonly number[], priority: Priority | 'normal'): void {
   if (priority === 'normal') return;

@@ -17,7 +17,10 @@ export interface LeftoverGrace {
   readonly onOverdue?: () => void;
 }
 
-/** The maximum number of forks for the quick check. It takes far more for the pids to wrap around. */
+/**
+ * The maximum number of forks on the host for which `hasLeftNothing` trusts the order of pids. It takes far more forks
+ * for the pids to wrap around.
+ */
 const MAX_FORKS = 200;
 const MAX_ROUNDS = 3;
 const FIRST_POLL_MS = 2;
@@ -35,7 +38,7 @@ export function lastPid(): number {
 
 /**
  * Whether a program that has exited has certainly left no process. Linux assigns pids in order, so after a short run
- * only the few pids since the leader's need a check. It returns false in any doubt.
+ * only the few pids after the program's own need a check. It returns false in any doubt.
  * @param forksBefore {@link countForks} before the program started
  */
 export function hasLeftNothing({ leader, marker, seen }: ProcessTree, forksBefore: number): boolean {
@@ -61,7 +64,10 @@ function mayCarry(pid: number, marker: string): boolean {
   return environment === '' || environment?.includes(marker) === true;
 }
 
-/** Waits until the tree is empty or the grace is over. @returns the names of the processes that are left */
+/**
+ * Waits until all processes of the tree have ended, or the grace period is over.
+ * @returns the names of the processes that are left
+ */
 export async function awaitLeftovers(
   tree: ProcessTree,
   { graceMs, isHeld, onFound }: LeftoverGrace,
@@ -70,7 +76,7 @@ export async function awaitLeftovers(
   let wasEmpty = false;
   for (let pauseMs = FIRST_POLL_MS; ; pauseMs = Math.min(2 * pauseMs, POLL_EVERY_MS)) {
     const polledAt = performance.now();
-    // Once its group is empty, the leader's pid may go to any process.
+    // Forget the group leader's pid once its group is empty, because the kernel may then give that pid to any process.
     if (tree.leader !== undefined && !kill(-tree.leader, 0)) delete tree.leader;
     const members = livingOrGroup(tree);
     if (members.length > 0) onFound?.();
@@ -82,7 +88,10 @@ export async function awaitLeftovers(
   }
 }
 
-/** Lists the living members. Where processes cannot be listed, it returns their group instead, as a negative pid. */
+/**
+ * Lists the pids of the tree's living processes. Where processes cannot be listed, it returns their group instead, as a
+ * negative pid.
+ */
 function livingOrGroup(tree: ProcessTree): number[] {
   const members = livingMembers(tree);
   if (members.length > 0 || tree.leader === undefined) return members;

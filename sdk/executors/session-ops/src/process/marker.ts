@@ -2,9 +2,10 @@
  * Finds the processes of one run by a marker in their environment. Children inherit it, also when they change their
  * session or lose their parent. macOS shows the environment of only some processes.
  *
- * A marker names its owner: `<owner pid>:<owner start time>:<pid namespace>:<random>:<run number>:`. So a later executor
- * can distinguish the leftovers of a dead one from the children of a living one. A computer also sees the processes of
- * its containers, whose owners have other pids there.
+ * A marker names its owner, the executor that started the run:
+ * `<owner pid>:<owner start time>:<pid namespace>:<random>:<run number>:`. So a later executor can distinguish the
+ * leftovers of a dead executor from the children of a living one. The marker includes the pid namespace, because a
+ * computer also sees the processes of its containers, where pids have other meanings.
  */
 import { randomBytes } from 'node:crypto';
 import { readlinkSync } from 'node:fs';
@@ -15,15 +16,18 @@ import { hasProcessEnded, processMark } from '@reelhost/daemon/platform';
 export const MARKER_VARIABLE = 'REELHOST_CHILD';
 
 /**
- * Precedes the marker of a run whose daemons may outlive the executor, as in the SDKs. A search for the whole marker
- * finds them, but the sweeps for an owner's processes do not, and neither does the broker.
+ * A prefix for the marker of a run whose daemons may outlive the executor; the SDKs use it too. A search for the whole
+ * marker finds those daemons, but neither the cleanup of an executor's processes nor the broker does.
  */
 export const DAEMON_PREFIX = 'daemon:';
 
-/** Precedes a marker only in the guardian's list. The guardian sends that group SIGTERM before it kills the tree. */
+/**
+ * A prefix for a marker in the guard's list. It makes the guard send SIGTERM to the run's process group before it kills
+ * the process tree.
+ */
 export const TERMINATE_PREFIX = 'terminate:';
 
-/** The start time of an owner whose `ps` has failed. */
+/** The start time that an executor puts into its markers if `ps` cannot tell the real one. */
 const UNKNOWN_START = '0';
 
 /** Creates the prefix that all markers of this process share. */
@@ -43,7 +47,10 @@ export function isProcOurs(): boolean {
   }
 }
 
-/** Makes the markers of an owner's runs. Each ends with a colon, so that none is the beginning of another. */
+/**
+ * Returns a function that makes a new marker from the prefix `owner` for each run. Each ends with a colon, so that none
+ * is the beginning of another.
+ */
 export function markerSequence(owner: string): () => string {
   let runs = 0;
   return () => {

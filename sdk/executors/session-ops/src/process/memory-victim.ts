@@ -1,11 +1,11 @@
 /**
- * Chooses the program to kill when all programs together need too much memory. That is usually the largest. However, a
- * long encode would then start over whenever a small one begins, so a job that has started over takes precedence over
- * later ones that can wait. It yields in turn to a program that already ran at its restart and cannot wait, because the
- * restart must not make that program fail.
+ * Chooses the program to kill when all programs together need too much memory. That is usually the largest program,
+ * with two exceptions. If a job has already been restarted for lack of memory, a later program that can wait is killed
+ * instead, or a long encode would start over whenever a small one begins. And if the largest program cannot wait, a job
+ * that was restarted after it began is killed instead, because a restart must not make a running program fail.
  */
 
-/** What the choice needs to know about a program's job. It is read at the moment of the choice. */
+/** What `chooseVictim` needs to know about a program's job. It is read each time that a program must be killed. */
 export interface RestartStatus {
   /** When the job started over after waiting for memory, by `performance.now()`. */
   readonly restartedAt: number | undefined;
@@ -15,17 +15,19 @@ export interface RestartStatus {
 
 export interface Candidate {
   readonly bytes: number;
-  /** By `performance.now()`. */
+  /** When the program started, by `performance.now()`. */
   readonly startedAt: number;
   readonly restart?: RestartStatus | undefined;
   /**
-   * Whether killed jobs wait for this program's memory. They never wait for a program that may be an endless recording.
+   * Whether a job that was killed for lack of memory waits for this program to end. No job waits for a program that may
+   * be an endless recording.
    */
   readonly isCompetitor?: boolean;
 }
 
 export function chooseVictim<T extends Candidate>(programs: readonly T[]): T | undefined {
-  // The latest restart comes first. Otherwise a small job's earlier restart would expose a large job to every new one.
+  // Consider the latest restart first. Otherwise a large restarted job would be killed for each new job, just because a
+  // small job was restarted before it.
   const restarts = programs.flatMap(({ restart }) => restart?.restartedAt ?? []).sort((a, b) => b - a);
   const later = restarts.map((time) => largestOf(begunAfter(programs, time))).find((found) => found !== undefined);
   if (later?.restart?.canWait === true) return later;
@@ -36,8 +38,8 @@ export function chooseVictim<T extends Candidate>(programs: readonly T[]): T | u
 }
 
 /**
- * Lists the programs that began after `time`. All programs of a restarted job count from its restart. A program without
- * memory has already exited, and is omitted.
+ * Lists the programs that began after `time`. For a restarted job, the time of the restart counts as the start of all
+ * its programs. A program without memory has already exited, and is omitted.
  */
 function begunAfter<T extends Candidate>(programs: readonly T[], time: number): T[] {
   return programs.filter(({ bytes, startedAt, restart }) => bytes > 0 && (restart?.restartedAt ?? startedAt) > time);

@@ -1,7 +1,8 @@
 import { resourceBounds } from './resource-watch.js';
 
 /**
- * Up to this size one op may use the whole shared limit, because half of a small host is too little for a 4K encode.
+ * By default, one op may use the whole memory limit that all ops share, up to this size. The usual half of the memory
+ * is too little for a 4K encode on a small host.
  */
 const SMALL_HOST_OP_BYTES = 4 * 1024 ** 3;
 

@@ -1,6 +1,7 @@
 /**
- * Suspends a tree without corrupting a pipe inside it. SIGSTOP cuts a blocked write short, and a Python with
- * PYTHONUNBUFFERED, which every task has, drops the rest of that write. So such a writer is suspended last.
+ * Suspends a process tree without losing data in a pipe between its processes. SIGSTOP cuts a blocked write short, and
+ * a Python with PYTHONUNBUFFERED, which every task has, drops the rest of that write. So such a writer is suspended
+ * last.
  *
  * Order of events: all other processes stop → each writer blocks on its full pipe, or is stopped after BLOCK_WITHIN_MS →
  * the tree counts as suspended → a blocked writer is stopped after all if it leaves its write or uses the CPU.
@@ -14,12 +15,13 @@ import { processesWithVariable } from '@reelhost/daemon/internal';
 import { holdTree, livingMembers, type ProcessTree } from './process-tree.js';
 
 const BLOCK_WITHIN_MS = 1_000;
-/** Extra time for a writer that could not block before another writer, such as its reader, was stopped. */
+/** Extra time for a writer to block on its pipe after another writer, which may be its reader, has been stopped. */
 const EXTRA_MS = 250;
 const SETTLE_POLL_MS = 50;
 const WATCH_POLL_MS = 250;
 /**
- * A writer counts as idle up to this many 10 ms ticks per window, because a timer thread such as tqdm's wakes briefly.
+ * A writer counts as idle if it uses at most this many CPU ticks of 10 ms in one measuring interval, because a timer
+ * thread such as tqdm's wakes briefly.
  */
 const IDLE_TICKS = 2;
 const IDLE_WINDOW_MS = 10_000;
@@ -105,8 +107,8 @@ function findWriters(tree: ProcessTree): Writer[] {
 }
 
 /**
- * Returns the target of standard output if it may be a pipe, whose position stays 0. A file that is still empty matches
- * too, which only costs a wait.
+ * Returns what a process's standard output points to, if that may be a pipe. A pipe is recognized by its position,
+ * which stays 0. A file that is still empty matches too, which only costs a wait.
  */
 function outputPipeOf(pid: number): string | undefined {
   const target = linkOf(`${pid}/fd/1`);
@@ -126,7 +128,8 @@ function isActive({ pid, earlier }: Writer): boolean {
 }
 
 /**
- * Picks the writers that may keep the others active: the end of a chain of writers, or the workers of a blocked one.
+ * Picks which of the active writers to stop first, because they may keep the others from blocking. It prefers writers
+ * whose output no other active writer reads, and among those the ones that are not blocked.
  */
 function firstToStop(active: readonly Writer[]): readonly Writer[] {
   const ends = active.filter(({ readers }) => !active.some(({ pid }) => readers.includes(pid)));

@@ -1,7 +1,7 @@
 /**
  * Finds and ends all processes that a program started, wherever they hide. A process belongs to the tree by its group,
- * by the marker in its environment, by its parent, or because it was seen in the tree before. Hostile code can shed the
- * first three, but not all of them between two scans.
+ * by the marker in its environment, by its parent, or because it was seen in the tree before. Hostile code can change
+ * its group, its marker and its parent, but not all three between two scans.
  *
  * To kill a tree, its processes are first stopped (SIGSTOP) until no new one appears: a process that was not seen yet
  * would lose its parent and get away. This is repeated until two scans in a row find nothing, or GIVE_UP_MS have
@@ -22,20 +22,25 @@ const GIVE_UP_MS = 4_000;
 /** The maximum number of scans for freezing a tree. A few are enough to stop a fork bomb. */
 const MAX_FREEZES = 50;
 
-/** One tree. The leader's pid is also its group's id; without one only the marker counts. */
+/**
+ * The processes of one run. The `leader` is the run's first process, whose pid is also the id of its process group.
+ * Without a leader, processes are found by the marker alone.
+ */
 export interface ProcessTree {
   leader?: number;
   marker: string;
   /** Start times of all processes seen so far, by pid. */
   seen?: Map<number, string>;
   /**
-   * True for a trusted program. It may start a host on demand, which serves others too, and so is not part of the tree.
+   * True for a trusted program. Such a program may start a reelhost host on demand. That host serves other clients too,
+   * so it does not count as part of the tree.
    */
   isTrusted?: boolean;
   /** The first process of the tree's sandbox. All others descend from it, whatever they do to their environment. */
   init?: { readonly pid: number; readonly start: string };
   /**
-   * True once the tree has got SIGTERM or its task's `stop_signal`. Its handler must run, so it is not suspended again.
+   * True once the tree has got SIGTERM or its task's `stop_signal`. The tree is then not suspended again, because its
+   * signal handlers must run.
    */
   isTerminating?: boolean;
   /** The time spent suspended that does not count against a timeout; see work-hold.ts. */
@@ -91,7 +96,8 @@ function outsideGroup(tree: ProcessTree): number[] {
 }
 
 /**
- * Stops all processes of the tree until SIGCONT. The leader's group is not enough: a sandbox has a group of its own.
+ * Stops all processes of the tree until SIGCONT. Signalling the program's process group is not enough, because a
+ * sandbox has a group of its own.
  * @param spared the processes that get no signal
  * @returns the names of the processes that run on because they belong to another user, as after `sudo`
  */

@@ -77,7 +77,8 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
   };
   const diskRoom = (): Promise<number> => hostRoom(sessionDir, bounds.hostReserveBytes, bounds.cache);
   const before = await measure(sessionDir, bounds.entries);
-  // Wait for evicted space to show first, because the kernel's file size limit is fixed when the program starts.
+  // Wait until the space of evicted cache entries shows as free, because the kernel's file size limit is computed from
+  // the free space, and is fixed when the program starts.
   if (writes) await bounds.cache?.settle(run.signal);
   const room = Math.min(bounds.totalBytes - before.bytes, await diskRoom());
   if (writes && (room <= 0 || before.overflow !== undefined))
@@ -136,12 +137,14 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
   if (breach === undefined && outcome.stopped === null && outcome.exitCode === KILLED) breach = killedError(name);
   if (breach === undefined && writes) {
     // Check the limits once more, because the program may end between two polls, or at the kernel's file size limit. A
-    // file that hit that limit has exactly its size, so the limits are one byte lower after a failure.
+    // file that hit the kernel's limit is exactly as large as allowed, so after a failure the check uses limits that
+    // are one byte lower.
     const met = outcome.exitCode === 0 ? 0 : 1;
     const { fileBytes, totalBytes } = bounds;
     const tight = { ...bounds, fileBytes: fileBytes - met, totalBytes: totalBytes - met };
     breach = await findBreach(sessionDir, tight, before.files);
-    // The kernel's limit also guards the host's reserve.
+    // After a failure, check for a full disk too, because the kernel's file size limit also protects the disk space
+    // that is reserved for the host.
     if (met === 1 && (await diskRoom()) <= 0) breach ??= hostDiskFull(bounds.hostReserveBytes);
   }
   if (breach) {

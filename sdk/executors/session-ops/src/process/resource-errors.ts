@@ -3,7 +3,9 @@ import { describeExcess } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { ResourceBreach } from './resource-watch.js';
 
-/** The `reason` in the details of a `memory_limit`. A watch chooses its next step by it. */
+/**
+ * The `reason` in the details of a `memory_limit`. A folder watch uses it to decide what to do about the failed job.
+ */
 type MemoryReason = 'own_bound' | 'shared_bound' | 'killed';
 
 /** Builds the error for the program `name`, which has exceeded a limit of `executor`. */

@@ -34,7 +34,7 @@ export interface ResourceBreach {
   readonly allowed: number;
   /** True if the limit is the one that all programs share, in which case `used` is their sum. */
   readonly isShared?: boolean;
-  /** The program was killed in place of a larger one, which began earlier. */
+  /** True if the program was killed in place of a larger one, which began earlier. */
   readonly sparesLarger?: boolean;
 }
 
@@ -44,7 +44,9 @@ export interface MemoryCompetitor {
   readonly jobId?: string | undefined;
   /** The restart status of the program's job, or undefined if the job never starts over. */
   readonly restart?: RestartStatus | undefined;
-  /** Called at each poll with the program's memory, and with the sum of all other competitors. */
+  /**
+   * Called at each poll with the program's memory, and with the total memory of all other `MemoryCompetitor` programs.
+   */
   onMeasured(ownBytes: number, othersBytes: number): void;
 }
 
@@ -59,13 +61,13 @@ export function resourceBounds(memoryBytes = Math.floor(hostMemoryBytes() / 2), 
 /** Polls are rarer without /proc, where each one starts ps(1). */
 const POLL_MS = process.platform === 'linux' ? 250 : 1_000;
 /**
- * The maximum number of polls between two scans. A process can open a kernel session without a new pid, and that
- * session needs its priority lowered.
+ * The maximum number of polls between two scans of the process table. A scan is needed even if no pid is new, because a
+ * process can open a kernel session, whose priority must then be lowered.
  */
 const SCAN_EVERY = 8;
 /**
- * The polls between two scans of all the host's processes. Those take CPU from the encoder, so other scans read only
- * our processes and new ones.
+ * The number of polls between two scans of all the host's processes. Full scans take CPU time from the running
+ * programs, so the other scans read only our own processes and new ones.
  */
 const FULL_SCAN_EVERY = 240;
 
@@ -136,8 +138,9 @@ export class ResourceWatch {
   }
 
   /**
-   * Scans if needed, and enforces the limits. A tree gains a process or thread only with a new pid. Each new pid is
-   * read at two polls, because a process shows no marker while it starts a program.
+   * Scans the process table if needed, and enforces the limits. A tree can gain a process or thread only if the host
+   * has assigned a new pid. Each new pid is read at two polls, because a process's marker is unreadable while it loads
+   * a new program.
    */
   #poll(): void {
     this.#polls += 1;
@@ -210,7 +213,7 @@ export class ResourceWatch {
     const largest = largestOf(programs);
     const victim = chooseVictim(programs);
     if (used <= allowed || largest === undefined || victim === undefined) return;
-    // The largest program may have exceeded its own limit since that was checked.
+    // Check the largest program against its own limit again, because it may have grown since the last check.
     const own = largest.watched.limits.memoryBytes;
     if (largest.bytes > own) {
       this.#report(largest.watched, { bound: 'memory', used: largest.bytes, allowed: own });

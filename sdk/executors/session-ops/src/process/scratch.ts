@@ -26,7 +26,8 @@ export async function openScratch(
 ): Promise<string> {
   const base = privateBase(variables);
   if (base !== undefined) await sweepScratch(base, name);
-  // Without a private base folder, the random name is safe enough, but abandoned folders are never removed.
+  // Without a private base folder, use the system's temporary folder. The random name is safe enough there, but
+  // abandoned folders are never removed.
   const [folder, prefix] = base === undefined ? [tmpdir(), `reelhost-${name}-`] : [base, `${name}-`];
   return mkdtemp(
     join(folder, `${prefix}${process.pid}-${processMark(process.pid) ?? UNKNOWN_START}-ns${pidNamespace()}-`),
@@ -34,8 +35,8 @@ export async function openScratch(
 }
 
 /**
- * Returns the base folder. A logout removes `XDG_RUNTIME_DIR`, so it is used only if the temporary folder is full or
- * read-only.
+ * Returns the private folder that holds the executors' scratch folders. It uses `XDG_RUNTIME_DIR` only if the temporary
+ * folder is full or read-only, because a logout removes `XDG_RUNTIME_DIR`.
  */
 function privateBase(variables: Readonly<Record<string, string | undefined>>): string | undefined {
   const runtime = variables['XDG_RUNTIME_DIR'] ?? '';

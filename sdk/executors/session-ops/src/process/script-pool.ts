@@ -1,7 +1,7 @@
 /**
- * Runs our shell scripts as `runScript` does, but keeps each shell for a moment. A fork of Node costs more than the
- * flush of a quick job; a fork of the shell costs almost nothing. A shell serves one call at a time, so a hung mount
- * still blocks only its caller. A script must be safe to run twice.
+ * Runs our shell scripts as `runScript` does, but keeps each shell alive briefly for reuse. Forking Node takes longer
+ * than flushing a quick job's files, whereas forking the shell costs almost nothing. A shell serves one call at a time,
+ * so a hung mount still blocks only its caller. A script must be safe to run twice.
  */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
@@ -78,7 +78,8 @@ class Shell {
     });
     // Even with exit code 0, a shell that has not replied has not run the script.
     this.#child.on('close', () => this.#caller?.resolve({ exitCode: null, stderr: this.#reply.trim() }));
-    // Without free descriptors there are no streams, and `error` follows.
+    // Ignore errors on the shell's input. If no descriptors are free, the child has no streams at all, and emits
+    // `error`.
     this.#child.stdin?.on('error', () => undefined);
     this.#child.stderr?.setEncoding('utf8').on('data', (text: string) => this.#received(text));
   }
@@ -104,7 +105,9 @@ class Shell {
     }
   }
 
-  /** Closes the shell's input, at whose end it exits. It therefore also exits when this process dies. */
+  /**
+   * Closes the shell's standard input, which makes the shell exit. For the same reason it exits when this process dies.
+   */
   close(): void {
     this.#child.stdin?.destroy();
     this.#child.stderr?.destroy();

@@ -1,9 +1,11 @@
 /**
- * Suspends programs while this host may not work, and continues them afterwards. They keep their memory and open files.
+ * Suspends programs while a pause forbids work on this host, and continues them afterwards. They keep their memory and
+ * open files.
  *
- * A job loses no time: its timeouts on this host stop too. A gateway's clocks run on, and only the bridge knows them. So
- * the op of a gateway's job is not suspended while the bridge's status file says `runsOn`. If that file is stale, as on
- * a full disk, nothing would continue the op in time, so only `pause --now` suspends it.
+ * A suspended job's timeouts on this host stop too. A gateway's timeouts keep running, and only the bridge knows them.
+ * So an op from a gateway is not suspended while the bridge's status file marks its job with `runsOn`. If that file is
+ * stale, as on a full disk, nothing would resume the op before the gateway's timeout, so only `pause --now` suspends
+ * the op then.
  */
 import { BRIDGE_STALE_MS, type BridgeStatusFile, readHostFile } from '@reelhost/daemon/host-files';
 import { awakeClock } from '@reelhost/daemon/internal';
@@ -21,7 +23,8 @@ const FIRST_RECHECK_MS = 100;
 const LAST_RECHECK_MS = 12_800;
 const PARTLY_PAUSED = 'partly paused';
 /**
- * The stage while only some processes are stopped. The job's timeout is paused, but it does not count as suspended yet.
+ * The progress stage while only some of a program's processes are stopped. The job's timeout is paused, but the job
+ * does not count as suspended yet.
  */
 const PAUSING = 'pausing';
 
@@ -52,8 +55,8 @@ export class WorkHold {
   #gate = OPEN_GATE;
 
   /**
-   * Follows the host's gate, which says whether work may run, if `stateDir` is set. Returns a function that stops
-   * following.
+   * Watches the pause state (`WorkGate`) of the host in `stateDir`, if that is set. Returns a function that stops
+   * watching.
    */
   follow(stateDir: string | undefined): () => void {
     if (stateDir === undefined) return () => undefined;
@@ -68,18 +71,23 @@ export class WorkHold {
     return isPausedNow(this.#gate);
   }
 
-  /** What a local job without a running program reports while work is held. Undefined while it may go on. */
+  /**
+   * The progress report for a local job that has no running program while the host suspends work. Undefined otherwise.
+   */
   get idleReport(): ProgressReport | undefined {
     return this.#gate.holdsRunning ? { ...reportOf(this.#gate, []), held: true } : undefined;
   }
 
-  /** Suspends or resumes the programs after the gate has changed. */
+  /** Suspends or resumes the programs after the host's pause state has changed. */
   apply(gate: WorkGate): void {
     this.#gate = gate;
     for (const program of this.#programs) this.#apply(program);
   }
 
-  /** Suspends a program whenever the gate requires it. Returns a function that unregisters the program. */
+  /**
+   * Registers a program, and suspends it whenever the host's pause state requires that. Returns a function that
+   * unregisters the program.
+   */
   attend(tree: ProcessTree, run: HeldProgram['run']): () => void {
     const program: HeldProgram = { tree, run, heldSince: null, excusedMs: 0 };
     tree.excusedMs = () => excusedMs(program);
@@ -100,7 +108,7 @@ export class WorkHold {
 
   #apply(program: HeldProgram): void {
     const { tree, run } = program;
-    // End a current suspension even if it is to continue, because the reason in its report may have changed.
+    // End a current suspension even if the program must stay suspended, because the reported reason may have changed.
     const wasHeld = endHold(program);
     const mustHold = this.#mustHold(program);
     if (this.#gate.holdsRunning && run.jobId !== undefined)
@@ -137,7 +145,7 @@ function runsOn(stateDir: string | undefined, jobId: string | undefined, gate: W
     const isStale = Date.now() - Date.parse(updatedAt) > BRIDGE_STALE_MS;
     return jobs.some((job) => job.jobId === jobId && (job.runsOn === true || (isStale && !isPausedNow(gate))));
   } catch {
-    // A session of a local client has no bridge.
+    // The bridge's status file is missing if a local client has opened the session, because no bridge is involved then.
     return false;
   }
 }
@@ -193,7 +201,7 @@ export function holdAware(progress: Progress): Progress {
   return (report) => {
     if (isHoldReport(report)) hold = report.stage === 'resumed' ? undefined : report;
     else percent = report.percent;
-    // Drop the pace during a suspension, because it would be shown in place of the reason.
+    // Drop the speed (`pace`) from the report during a suspension, because it would be shown instead of the reason.
     const { pace: _, ...withoutPace } = report;
     progress({ ...(hold === undefined ? report : withoutPace), ...hold, ...(percent !== undefined && { percent }) });
   };

@@ -1,7 +1,7 @@
 /**
  * Builds the sandbox that all profiles share: namespaces of its own for users, files, network, processes and IPC, made
  * by bubblewrap without privileges. A program has no network, no capabilities and a read-only root. A profile adds the
- * mounts and the call filter.
+ * mounts and the system call filter for one kind of program.
  *
  * The options go through a pipe and not through the command line, because a child can read the command line of its
  * process 1, which would name the owner's folders.
@@ -19,7 +19,7 @@ export interface BubblewrapOptions {
   processes: number | undefined;
 }
 
-/** The mounts and the call filter for one kind of program. */
+/** The mounts and the system call filter for one kind of program. */
 export interface Profile {
   /** Options of bubblewrap, in their order. */
   readonly words: readonly string[];
@@ -79,7 +79,10 @@ export function memoryFolder(path: string, bytes: number, { disableUserns }: Bub
   return [...(disableUserns ? ['--size', String(bytes)] : []), '--tmpfs', path];
 }
 
-/** Shows those of these folders that exist. One that is a link on the host becomes the same link inside. */
+/**
+ * Returns bubblewrap's options for mounting those of `folders` that exist. A folder that is a link on the host becomes
+ * the same link inside.
+ */
 export function systemMounts(folders: readonly string[]): string[] {
   return folders.flatMap((path) => {
     try {

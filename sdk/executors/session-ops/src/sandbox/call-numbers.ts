@@ -1,6 +1,6 @@
 /** Lists the numbers of the system calls that the profiles filter, for each architecture. */
 
-/** What a filter refuses: calls by name. */
+/** The names of the system calls that a filter can refuse. */
 export type RefusedCall =
   | 'socket'
   | 'bind'
@@ -69,7 +69,7 @@ const UNIFIED: Partial<Record<RefusedCall, number>> = {
   file_setattr: 469,
 };
 
-/** The table most newer architectures share. */
+/** The system call numbers that most newer architectures share. */
 const GENERIC: Architecture['numbers'] = {
   setxattr: 5,
   lsetxattr: 6,

@@ -7,17 +7,20 @@ import type { ProcessTree } from '../process/process-tree.js';
 /** The descriptors of a {@link SandboxLink} in the child. `files` is the first of several. */
 export const SANDBOX_FDS = { info: 5, channel: 6, files: 7 } as const;
 
-/** The kernel needs a moment to take a sandbox down. If it takes longer, the run looks for processes that are left. */
+/**
+ * How long to wait for the kernel to end a sandbox's processes. After this time, the run searches for leftover
+ * processes.
+ */
 const TAKE_DOWN_MS = 100;
 
 /**
- * The files and sockets that a sandbox receives. A run cannot also have `onProgress`, which uses the descriptor of
- * `info`.
+ * The files and sockets that a sandbox receives. A run with a sandbox cannot have `onProgress`, because progress uses
+ * the same descriptor as bubblewrap's `info` socket.
  */
 export interface SandboxLink {
   /** Descriptors of this process that the child gets, or bytes that it reads from a pipe. */
   readonly files: readonly (number | Uint8Array)[];
-  /** Called after the start, with this side of two sockets. It should set `tree.init`. */
+  /** Called once the child has started, with this process's ends of the two sockets. It should set `tree.init`. */
   attend(info: Duplex, channel: Duplex, tree: ProcessTree): void;
 }
 

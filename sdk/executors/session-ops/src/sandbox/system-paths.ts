@@ -25,13 +25,14 @@ export const SYSTEM_DATA: readonly string[] = [
   '/etc/ld.so.conf.d',
   '/etc/alternatives',
   '/usr/share/fonts',
-  // Encoders size their thread pools from the topology. x265 with libnuma makes no pool if it finds no NUMA node.
+  // Encoders size their thread pools from the CPU topology in these folders. x265 with libnuma makes no pool if it
+  // finds no NUMA node.
   '/sys/devices/system/cpu',
   '/sys/devices/system/node',
   '/sys/kernel/mm/transparent_hugepage',
 ];
 
-/** Package managers that keep programs together with their libraries, and nothing private. */
+/** The folders in which package managers keep programs together with their libraries. They hold nothing private. */
 export const STORES: readonly string[] = ['/nix/store', '/gnu/store', '/home/linuxbrew/.linuxbrew'];
 
 /** Returns the package store that holds `program`, or else the library folders beside its `bin`. */

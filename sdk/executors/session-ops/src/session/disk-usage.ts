@@ -34,7 +34,7 @@ export interface SessionBounds {
 /** What lies in a session directory. */
 export interface DiskUsage {
   bytes: number;
-  /** The part of `bytes` beyond the ends of files that XFS may have preallocated. */
+  /** The part of `bytes` that lies beyond the ends of files, and that XFS may have preallocated. */
   preallocatedBytes: number;
   /** The length of the largest file. */
   largestBytes: number;
@@ -52,7 +52,10 @@ export const WATCH_MS = 500;
  */
 const FASTEST = { bytesPerMs: 4 * 2 ** 20, entriesPerMs: 50 };
 const MAX_WATCH_MS = 2_000;
-/** How many times to wait for freed space. Btrfs needs two commits to free a file that was being written. */
+/**
+ * How many times to wait for the space of removed files to show as free. Btrfs needs two commits to free a file that
+ * was being written.
+ */
 const MAX_SETTLES = 2;
 /** XFS preallocates up to twice the length of a growing file, and frees the rest when the file is closed. */
 const PREALLOCATION = { leastBytes: 64 * 1024, factor: 2 };
@@ -76,8 +79,8 @@ export async function measure(root: string, maxEntries: number, isOwnFolder = fa
 }
 
 /**
- * Returns the disk space that is free beyond the host's reserve. `cache` counts as free. Before it returns less than
- * `wantedBytes`, it waits for the space of files that any process has just removed.
+ * Returns the disk space that is free beyond the host's reserve. The space that `cache` takes counts as free. If the
+ * result would be less than `wantedBytes`, it first waits until the space of recently removed files shows as free.
  */
 export async function hostRoom(
   root: string,
@@ -110,8 +113,9 @@ export async function findBreach(
 }
 
 /**
- * Like {@link findBreach} while a program writes, and for the host's reserve too. Preallocated blocks count as free.
- * @returns the breach, or the milliseconds until the next check
+ * Like {@link findBreach}, but for use while a program writes. It also checks the disk space that is reserved for the
+ * host. Preallocated blocks count as free.
+ * @returns the error for an exceeded limit, or the milliseconds until the next check
  */
 export async function checkRunning(
   root: string,
@@ -124,7 +128,7 @@ export async function checkRunning(
   const breach = breachOf({ ...usage, bytes: usage.bytes - spareBytes }, bounds, before);
   if (breach !== undefined) return breach;
   let roomBytes = await hostRoom(root, bounds.hostReserveBytes - spareBytes, bounds.cache);
-  // XFS may have preallocated more since the walk.
+  // Measure again before failing, because XFS may have preallocated more blocks since the first measurement.
   if (roomBytes < 0 && isXfs) roomBytes += (await measure(root, bounds.entries)).preallocatedBytes - spareBytes;
   if (roomBytes < 0) return hostDiskFull(bounds.hostReserveBytes);
   // Do not count the source cache as free here, because evicting it takes time.
@@ -151,8 +155,8 @@ function breachOf(usage: DiskUsage, bounds: SessionBounds, before: ReadonlyMap<s
 }
 
 /**
- * Builds the error for a full disk, which is retryable, unlike a full session. The reserve is 0 for a local run whose
- * output is not on the disk of the host's sessions.
+ * Builds the error for a full disk, which is retryable, unlike a full session. `reserveBytes` is 0 for a local run
+ * whose output is not on the disk of the host's sessions.
  */
 export function hostDiskFull(reserveBytes: number): TaskError {
   const message =

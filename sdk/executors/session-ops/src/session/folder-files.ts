@@ -43,11 +43,16 @@ export interface FolderBounds {
   canPin?(): boolean;
 }
 
-/** Adds methods with which an op that writes only through `target` avoids walking the session. */
+/** Adds methods that let an op skip scanning the whole session, provided that it writes files only through `target`. */
 export interface FolderFiles extends SessionFiles {
-  /** Flushes each target, and the names that lead to it. Call it once all of them are finished. */
+  /**
+   * Flushes each file that was opened with `target`, and its parent folders. Call it once all those files are finished.
+   */
   flushTargets(): Promise<void>;
-  /** Whether a target's path was a pin, or a new pin was never linked into the session. */
+  /**
+   * Whether a pin may have become unused: a file was written at a pin's path, or a new pin was never linked into the
+   * session.
+   */
   mayHaveUnusedPins(): boolean;
 }
 
@@ -142,7 +147,9 @@ export function folderFiles(folder: string, bounds: FolderBounds): FolderFiles {
   };
 }
 
-/** Removes what a killed executor left of its downloads. Any executor may get the next op, so each op begins here. */
+/**
+ * Removes what a killed executor left of its downloads. Any executor may get the next op, so each op calls this first.
+ */
 export async function takeOverFolder(folder: string, maxFiles: number): Promise<void> {
   if (!exists(join(folder, DOWNLOAD_MARKER))) return;
   await releaseUnusedPins(folder, maxFiles);
@@ -150,14 +157,15 @@ export async function takeOverFolder(folder: string, maxFiles: number): Promise<
 }
 
 /**
- * Removes all partial files, and returns the remaining usage. They are abandoned, because a session runs one op at a
- * time, and no op may name one.
+ * Removes all partial files, and returns the remaining usage. Any partial file is abandoned, because a session runs one
+ * op at a time, and ops may not use such names.
  */
 async function removePartials(folder: string, maxFiles: number): Promise<DiskUsage> {
   const usage = await measure(folder, maxFiles);
   const partials = [...usage.files.keys()].filter((path) => basename(path).startsWith(RESERVED_PREFIX));
   if (partials.length === 0) return usage;
-  // Remove the marker last, in case this executor is killed too. The walk gives names as bytes, unlike `folder`.
+  // Remove the marker last, in case this executor is killed too. The scanned names are raw bytes, whereas `folder` is
+  // text.
   for (const path of [...partials.filter((each) => each !== DOWNLOAD_MARKER), DOWNLOAD_MARKER]) {
     await removeTree(Buffer.concat([Buffer.from(`${folder}/`), Buffer.from(path, 'latin1')]));
   }

@@ -13,7 +13,8 @@ export interface SessionFiles {
   /** Returns a file for writing, and creates the folders above it. */
   target(path: unknown): Promise<TargetFile>;
   /**
-   * Returns the free space in the session's quota, and a function that reads it for the disk, as `hostRoom` counts it.
+   * Returns the bytes left in the session's quota, and a function that returns the free disk space as `hostRoom` counts
+   * it.
    */
   room(): Promise<{ quotaBytes: number; diskBytes(wantedBytes?: number): Promise<number> }>;
   /** Removes everything. */
@@ -31,7 +32,10 @@ export interface TargetFile {
   readonly bytes: number;
   /** Begins a new file. It gets its name when it is complete. */
   create(): Promise<IncomingFile>;
-  /** Like `create`, as a reflink of the first `bytes` of a file on the host. Undefined if the file system has none. */
+  /**
+   * Like `create`, as a reflink of the first `bytes` of a file on the host. Undefined if the file system has no
+   * reflinks.
+   */
   clone?(path: string, bytes: number): Promise<(IncomingFile & Pick<OutgoingFile, 'read'>) | undefined>;
   /** Begins a pin; see pins.ts. It is defined only if the executor's programs cannot alter a pin. */
   pin?(): Promise<NewPin>;
@@ -39,11 +43,14 @@ export interface TargetFile {
 
 /** A pin that is not linked into the session yet. If it never is, it is removed at the end of the op. */
 export interface NewPin {
-  /** The path for the pin's file. Temporary files may begin with this path too. */
+  /** The path at which the pinned content is stored. The names of temporary files may begin with this path too. */
   readonly path: string;
-  /** Creates the pin's file. Finishing that file also finishes the pin. */
+  /**
+   * Creates the file at `path` for writing. The returned file's `finish` also links the pin into the session, so the
+   * pin's own `finish` need not be called.
+   */
   create(): Promise<IncomingFile>;
-  /** Flushes the file, and gives it the target's name. */
+  /** Flushes the file at `path`, and links it into the session under the target file's name. */
   finish(): Promise<void>;
 }
 

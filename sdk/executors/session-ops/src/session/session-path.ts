@@ -1,6 +1,6 @@
 /**
- * Maps an op's session-relative path to a real one. The SDK's Workspace confines it, by validating the text and then
- * every component on disk. This file also reserves the names of our own temporary files.
+ * Maps an op's session-relative path to a real one. The SDK's Workspace keeps the path inside the session, by
+ * validating the text and then every component on disk. This file also reserves the names of our own temporary files.
  */
 import { lstat } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, normalize } from 'node:path';

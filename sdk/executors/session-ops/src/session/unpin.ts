@@ -1,4 +1,7 @@
-/** Turns pinned sources into the session's own files, for a program that may write them or cannot be confined. */
+/**
+ * Turns pinned sources into the session's own files, for a program that may write to them, or that runs without a
+ * sandbox.
+ */
 
 import { releaseUnusedPins } from '@reelhost/daemon/internal';
 import { abortReason, type OpRun } from '../ops/op.js';
@@ -26,7 +29,8 @@ export async function unpin(run: OpRun, names: readonly string[]): Promise<void>
           await writeAll(copy, memory.subarray(0, bytesRead), at);
           at += bytesRead;
         }
-        // Flush the copy, because an earlier op has confirmed this file, and this op may fail before its own flush.
+        // Flush the copy, because an earlier op has reported this file as stored, and this op may fail before its own
+        // flush.
         await copy.finish({ flush: true });
       } finally {
         await copy.close();
@@ -34,7 +38,7 @@ export async function unpin(run: OpRun, names: readonly string[]): Promise<void>
     } finally {
       await source.close();
     }
-    // The cache can now evict the entry, to free space for the next copy or for the program.
+    // Release the pin, so that the cache can evict its entry to free space for the next copy or for the program.
     await releaseUnusedPins(run.sessionDir, run.services.sessionMaxFiles);
   }
 }

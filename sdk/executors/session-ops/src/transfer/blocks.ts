@@ -1,11 +1,16 @@
 /** Provides reusable memory blocks for files that are read, passed on and checked in one pass. */
 
-/** 4 MiB take a seventh less processor time than 1 MiB; 8 MiB save nothing more. */
+/**
+ * The size of a block. Blocks of 4 MiB take a seventh less CPU time than blocks of 1 MiB, and 8 MiB save nothing more.
+ */
 export const BLOCK_BYTES = 4 << 20;
-/** Blocks per file. One is filled while the receiver and the hash read the others. */
+/** The number of blocks for each file. One block is filled while the others are being passed on and hashed. */
 const BLOCKS = 3;
 
-/** Memory that the receiver and the hash thread read at the same time. `free` resolves when both have finished. */
+/**
+ * Memory that the data's consumer, such as a socket, and the hash thread read at the same time. `free` resolves when
+ * both have finished.
+ */
 export interface Block {
   memory: Buffer;
   free: Promise<unknown>;

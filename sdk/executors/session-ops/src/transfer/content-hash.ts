@@ -17,18 +17,21 @@ import { keepSource, startKeptThread } from '../kept-code.js';
 
 /** From this size on the worker thread hashes. */
 export const WORKER_FROM_BYTES = 8 << 20;
-/** More pieces than this are joined first: handing over a piece costs about as much as copying a few KiB. */
+/**
+ * A longer list of pieces is joined into one buffer first, because passing a piece to the worker costs about as much as
+ * copying a few KiB.
+ */
 const MAX_PIECES = 80;
 const THREAD = keepSource(() => readFileSync(new URL('../bundle-hash-worker.cjs', ownFile('transfer/hash-worker'))));
 
 /** Pieces are hashed in the order of the calls. */
 export interface ContentHash {
   /**
-   * Resolves when the pieces are hashed. Until then, shared memory must not change. Other memory must never be used
-   * again.
+   * Resolves when the pieces are hashed. Until then, shared memory must not change. Pieces in other memory may be
+   * transferred to the worker, so never use them again.
    */
   update(pieces: readonly Buffer[]): Promise<void>;
-  /** Lower-case hex, after all updates. */
+  /** Returns the digest in lower-case hex. Call it after the last `update`. */
   digest(): Promise<string>;
   /** Discards the hash without computing a digest. */
   abandon(): void;

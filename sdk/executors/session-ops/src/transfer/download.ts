@@ -7,10 +7,11 @@
  * After a broken connection the next try asks for the rest, if an ETag or the expected digest can show that both parts
  * belong to one object.
  *
- * With a cache the request is still sent. An entry is used only after the store has confirmed its ETag to this request,
- * and whatever goes wrong with the entry, the next request asks for the bytes.
+ * With a cache the request is still sent. A cache entry is used only after the store has confirmed its ETag in the
+ * response. If anything goes wrong with the entry, the next request downloads the object.
  *
- * A transfer needs a few MiB of memory, whatever the size of the object. The op flushes the file, not the download.
+ * A transfer needs a few MiB of memory, whatever the size of the object. This module does not flush the file; the
+ * calling op does.
  */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { answeredPart } from '@reelhost/media/internal';
@@ -29,7 +30,10 @@ import { parseObjectUrl, type Transport } from './transport.js';
 /** Statuses with which a store may reject only If-None-Match, for example because that header was not signed. */
 const MAY_REFUSE_CONDITION: ReadonlySet<number | undefined> = new Set([400, 403, 412, 501]);
 const ANSWERS_TO_RANGE: ReadonlySet<number> = new Set([200, 206, 416]);
-/** How many other downloads of the object may end without an entry before this one stops waiting. */
+/**
+ * How often to wait for another job's download of the same object that then leaves no cache entry, before downloading
+ * without waiting.
+ */
 const MAX_WAITS = 3;
 
 export interface DownloadRequest {
@@ -129,7 +133,7 @@ class Download {
         if (status === 304 && (!isConfirmed || forbidsKeeping(said))) cached.remove();
         return isConfirmed ? await this.#copy(cached, said) : undefined;
       }
-      // The object has changed or is gone.
+      // Remove the cache entry, because the object has changed or is gone.
       if (status === 200 || status === 404 || status === 410) cached?.remove();
     } finally {
       await cached?.close();
@@ -163,7 +167,7 @@ class Download {
       response.destroy();
       return this.#follow(entry, response.headers, declared);
     }
-    // A weak ETag does not promise equal bytes.
+    // Keep only a strong ETag for resuming, because a weak ETag does not promise equal bytes.
     this.#etag = response.headers.etag?.startsWith('"') ? response.headers.etag : undefined;
     const file = new PartialFile(await this.#create(declared), declared, this.request.signal, (bytes) =>
       this.#count(bytes, declared),
@@ -192,7 +196,10 @@ class Download {
     return bytes < MIN_PINNED_BYTES ? undefined : this.request.target.pin?.().catch(() => undefined);
   }
 
-  /** Waits for another job's download. The store has just given this request a 200 with the same ETag. */
+  /**
+   * Waits for another job's download of the same object, and then uses its cache entry. The store has just answered
+   * this job's own request with a 200 and the same ETag.
+   */
   async #follow(
     other: OtherDownload,
     headers: IncomingHttpHeaders,
@@ -210,8 +217,8 @@ class Download {
   }
 
   /**
-   * Copies or pins an entry. Returns undefined after a failure, which the download then meets too unless the entry
-   * caused it.
+   * Copies or pins a cache entry into the session. Returns undefined after a failure, so that the object is downloaded
+   * instead. If the cause was not the entry, such as a full disk, that download reports the error.
    */
   async #copy(cached: CachedSource, headers: IncomingHttpHeaders): Promise<TransferResult | undefined> {
     const { target, signal, cache } = this.request;
@@ -230,7 +237,8 @@ class Download {
         pin !== undefined && cache !== undefined && (await cached.pinTo(pin, cache.verified, check, onChecked));
       if (!pinned) {
         await this.#admit(bytes).catch((error: unknown) => {
-          // Try the copy despite a full disk, because the open entry may hold the very space that the copy needs.
+          // Try the copy even if the disk seems full, because an evicted cache entry that is still open may occupy the
+          // space that the copy needs.
           if (!(error instanceof TransferError && error.retryable)) throw error;
         });
         await cached.copyTo(target, check, (done) => {
@@ -269,7 +277,7 @@ class Download {
     const from = file.bytes;
     const { etag = this.#etag, 'content-range': range = '' } = response.headers;
     const [, total] = /^bytes \d{1,15}-\d{1,15}\/(\d{1,15})$/.exec(range)?.map(Number) ?? [];
-    // Some stores ignore If-Range.
+    // Check that the rest belongs to the same object, because some stores ignore If-Range.
     const isSameObject = etag === (this.#etag ?? etag) && total === (file.totalBytes ?? total);
     if (!isRest || total === undefined || !isSameObject) {
       await this.close();
@@ -301,8 +309,8 @@ class Download {
   }
 
   /**
-   * Checks the disk space for this download and all earlier ones, so that of several large downloads those that fit
-   * succeed.
+   * Checks that the disk has space for this download and for all running downloads that began earlier. Later ones are
+   * not counted, so that if several large downloads compete, those that fit succeed.
    */
   async #checkDisk(): Promise<void> {
     let comingBytes = 0;
@@ -311,7 +319,8 @@ class Download {
       if (claim === this.#claim) break;
     }
     const { cache, spareBytes } = this.request;
-    // The cache evicts nothing for bytes that cannot fit. They may fit once `spareBytes` has waited for freed space.
+    // With a cache, check twice. The cache evicts nothing if the download could not fit anyway, but it may fit once
+    // `spareBytes` has waited for freed space.
     for (let pass = cache === undefined ? 1 : 0; pass < 2; pass += 1) {
       await cache?.makeRoom(comingBytes);
       if (((await spareBytes?.(comingBytes)) ?? Number.POSITIVE_INFINITY) >= comingBytes) return;

@@ -47,9 +47,9 @@ export const systemClock: TransferClock = {
 export type Attempt<T> = (number: number) => Promise<T>;
 
 /**
- * Repeats `attempt` as the retry policy allows. The count of tries starts over when `reached` grows, and a wait for
- * space in the store is not counted. Nor is an outage, which has a time limit instead. A store that answers that it is
- * unavailable gets both its own tries and its own time limit, whichever lasts longer.
+ * Repeats `attempt` as the retry policy allows. The count of tries starts over when `reached` reports progress. Tries
+ * are not counted while the store is full, or during a network outage; both have time limits instead. If the store
+ * answers that it is unavailable, the retries go on until both a separate count and a separate time limit are used up.
  * @throws TransferError of the last try.
  */
 export async function withTries<T>(
@@ -141,7 +141,8 @@ export async function refusal(url: URL, response: IncomingMessage, clock: Transf
   const meaning = judgeAnswer(status, body);
   const where = `${redactUrl(url)}${explainStoreAnswer(status, body, url.search)}`;
   const retryAfterMs = requestedPause(response, clock);
-  // The store expects to have space soon. Another host would find it just as full.
+  // A 507 with Retry-After means that the store expects to have space soon. Retry here and not on another host, which
+  // would find the store just as full.
   if (status === 507 && retryAfterMs !== undefined && retryAfterMs >= MIN_SPACE_WAIT_MS) {
     return new TransferError('failed', `the store is full: ${where}`, {
       again: true,
@@ -169,9 +170,9 @@ export async function refusal(url: URL, response: IncomingMessage, clock: Transf
 }
 
 /**
- * Returns the `Retry-After` of a response, in ms. Cloudflare asks for 120 s whenever it cannot reach the store, however
- * soon that is back. So among the statuses that mean "unavailable", only 503 can announce an outage that is too long to
- * wait for.
+ * Returns the `Retry-After` of a response, in ms. A value that is too long to wait for is ignored if the status means
+ * "unavailable" and is not 503. Such a status comes from a proxy, and Cloudflare asks for 120 s however soon the store
+ * is back.
  */
 function requestedPause({ statusCode = 0, headers }: IncomingMessage, clock: TransferClock): number | undefined {
   const askedMs = parseRetryAfter(headers['retry-after'], clock.now());

@@ -88,7 +88,7 @@ class Joined extends Transform {
       this.#filled += piece.copy(this.#memory, this.#filled);
       this.#copied += 1;
     }
-    // The pause makes Node stop reading, so other work gets a turn.
+    // Delay the callback now and then, which makes Node stop reading, so that other work gets a turn.
     if (isSmall && this.#copied % SMALL_PER_TURN === 0) setImmediate(done);
     else done();
   }
@@ -147,7 +147,8 @@ class HashedFile extends Writable {
     for (let at = from; at < this.bytes; ) {
       const { bytesWritten } = await this.file.writev(left, at);
       at += bytesWritten;
-      // A nearly full disk takes only a part. The next write stores the rest or fails with ENOSPC.
+      // Keep the unwritten rest, because a nearly full disk accepts only a part of a write. The next write stores the
+      // rest or fails with ENOSPC.
       if (at < this.bytes) left = [Buffer.concat(left).subarray(bytesWritten)];
     }
   }

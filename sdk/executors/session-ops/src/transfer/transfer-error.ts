@@ -6,7 +6,9 @@ import { TaskError } from '@reelhost/sdk';
 /** What failed. The op turns `failed` into `stage_failed` or `publish_failed`. */
 export type TransferCode = 'failed' | 'too_large' | 'disk_full' | 'aborted';
 
-/** A failed transfer. `again` lets the executor retry; `retryable` tells the engine that a new op may succeed. */
+/**
+ * A failed transfer. `again` lets the executor retry; `retryable` tells the engine client that a new op may succeed.
+ */
 export class TransferError extends Error {
   readonly code: TransferCode;
   readonly retryable: boolean;
@@ -48,10 +50,10 @@ export function redactUrl(url: URL): string {
 const OF_THE_HOST = new Set(['EACCES', 'EPERM', 'EROFS', 'EIO', 'EMFILE', 'ENFILE']);
 const LOCAL = new Set([...OF_THE_HOST, 'ENOENT', 'ELOOP', 'EISDIR', 'ENOTDIR', 'EEXIST', 'ENAMETOOLONG']);
 
-/** Turns an error of the disk or the network into a TransferError. Only connections are tried again. */
+/** Turns an error of the disk or the network into a TransferError. Only connection errors are marked for a retry. */
 export function asTransferError(error: unknown, url: URL): TransferError {
   if (error instanceof TransferError) return error;
-  // Keep an error of the session's files as the cause, which the op passes on, because it is more precise.
+  // Keep a TaskError from the session's files as the cause. The op reports that cause, because it is more precise.
   if (error instanceof TaskError) return new TransferError('failed', error.message, { cause: error });
   const { code = '', name, message } = error as NodeJS.ErrnoException;
   if (name === 'AbortError' || code === 'ABORT_ERR')

@@ -2,9 +2,9 @@
  * Opens connections to object stores and keeps them for the next transfer. The environment names the proxy; plain http
  * uses none.
  *
- * This file applies the network rule (`@reelhost/daemon/store-rule`) at the moment of connecting. A literal address is
- * validated before the request, because Node does no lookup for it. For a name, all its addresses are validated, and
- * Node connects only to those.
+ * This file applies the network rule, which says which store addresses are allowed (`@reelhost/daemon/store-rule`), at
+ * the moment of connecting. A literal address is validated before the request, because Node does no lookup for it. For
+ * a name, all its addresses are validated, and Node connects only to those.
  */
 import dns from 'node:dns';
 import { errorMonitor } from 'node:events';
@@ -45,13 +45,16 @@ export interface Transport {
 /** A connection that moves no byte for so long is closed. */
 export const IDLE_TIMEOUT_MS = 120_000;
 const MAX_IDLE_SOCKETS = 8;
-/** After a read that took longer than this to parse, other work gets a turn. Node would go on with up to 32 reads. */
+/**
+ * After a read that took longer than this to parse, other work gets a turn. Otherwise Node would do up to 32 reads in a
+ * row.
+ */
 const MAX_TURN_MS = 2;
 /** All connections read into this memory. The HTTP parser copies what it keeps. */
 const received = Buffer.allocUnsafeSlow(2 << 20);
 /**
- * The small buffer for all but bodies of declared length. Large reads save a quarter of the processor time, but a large
- * read full of tiny chunks takes seconds to parse.
+ * The small read buffer, which is used except while a body with a Content-Length arrives. Large reads save a quarter of
+ * the CPU time, but a large read full of tiny chunks takes seconds to parse.
  */
 const receivedWithCare = received.subarray(0, 64 << 10);
 /** Connections that are receiving a body of declared length, which has no chunks. */
@@ -64,7 +67,10 @@ export interface TransportOptions {
   ca?: string;
   /** Stores that are allowed although they have no public address, or use plain http. */
   allowStores?: readonly StoreEntry[];
-  /** Receives `host:port` of each store that the network rule refused: for the operator's log, never for the engine. */
+  /**
+   * Receives `host:port` of each store whose address is not allowed. It is for the operator's log, and must never reach
+   * the engine client.
+   */
   onRefused?: (store: string) => void;
   /** The DNS resolver, which tests replace. */
   lookup?: typeof dns.lookup;
@@ -101,7 +107,7 @@ export function createTransport(options: TransportOptions = {}): Transport {
 
   function refused({ host, port }: Destination): TransferError {
     options.onRefused?.(isIP(host) === 6 ? `[${host}]:${port}` : `${host}:${port}`);
-    // The text is always the same, so that the engine learns nothing about the network.
+    // The text is always the same, so that the engine client learns nothing about this host's network.
     return new TransferError('failed', NOT_ALLOWED, { detail: 'address_not_allowed' });
   }
 
@@ -109,9 +115,9 @@ export function createTransport(options: TransportOptions = {}): Transport {
   function validatingLookup(url: URL, to: Destination, rule: StoreRule): LookupFunction {
     return (name, wanted, done) => {
       lookup(name, { ...wanted, all: true }, (error, addresses) => {
-        // An unknown name gets the same answer as a private one. Otherwise the engine could list the names of the
-        // network. The name of a store that has answered is no secret, and a router that is offline may deny that it
-        // exists.
+        // Refuse an unknown name with the same error as a name with a private address, or the engine client could
+        // discover the names on this network. A store that has answered before is an exception: its name is no secret,
+        // and a router that is offline may deny that the name exists.
         if (error && (error.code !== 'ENOTFOUND' || known.isOutage(url, error))) return done(error, []);
         const [first] = addresses ?? [];
         if (!first || !addresses.every(({ address }) => mayConnect(address, to, rule))) return done(refused(to), []);
@@ -237,7 +243,7 @@ function readFairly(
 }
 
 /**
- * Reads a presigned URL. The network rule is applied later, by `request`.
+ * Reads a presigned URL. Whether its address is allowed is checked later, by `request`.
  * @throws TransferError `failed` for another scheme, or a URL with credentials.
  */
 export function parseObjectUrl(text: string): URL {

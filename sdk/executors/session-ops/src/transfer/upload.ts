@@ -140,7 +140,7 @@ async function writeBody(
   }
   if (size === 0) await assertUnchanged(file);
   allSent = true;
-  // A request without a socket never calls back. Its error ends the wait.
+  // Also stop waiting at an error, because a request that has no socket never calls its write callback.
   await Promise.race([taken, halted]);
   sent.end();
   await Promise.race([Promise.all(blocks.map(({ free }) => free)), halted]);

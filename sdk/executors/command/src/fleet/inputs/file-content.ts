@@ -1,5 +1,6 @@
 /**
- * Reads a job's single input file for its upload. The last bytes are withheld unless all belong to one version of it.
+ * Reads a job's single input file for its upload. If the bytes that were read may mix two versions of the file, the
+ * last ones are withheld, so that the upload cannot complete.
  */
 import { createHash } from 'node:crypto';
 import { constants, type FileHandle, open } from 'node:fs/promises';
@@ -14,7 +15,7 @@ export interface SingleFile extends PackedFile {
   readonly edges: Buffer;
 }
 
-/** Opens without blocking, because a FIFO may have replaced the file. */
+/** The flags for opening the input without blocking, because a FIFO may have replaced the file. */
 const READING = constants.O_RDONLY | constants.O_NONBLOCK;
 
 export async function singleFileAt(real: string): Promise<SingleFile> {
@@ -30,7 +31,7 @@ export async function singleFileAt(real: string): Promise<SingleFile> {
 /**
  * Yields the file's bytes, and fails if they changed during the read. A save by rename, an appended line or a new mode
  * leaves the bytes that were read as they are, so the read succeeds.
- * @param onChange called after such a harmless change
+ * @param onChange called if the file has changed in a way that leaves the read intact
  * @throws TaskError `input_changed`, `invalid_args`, `file_error`
  */
 export async function* readUntorn(file: SingleFile, onChange: () => void): AsyncGenerator<Uint8Array> {

@@ -32,7 +32,9 @@ export interface InputCopy {
   readonly args: Readonly<Record<string, string | string[]>>;
   /** Set if the program starts among its inputs. */
   readonly cwd?: string;
-  /** Raises a session's limits by the size of the copies, so that they count only what the program adds. */
+  /**
+   * Raises a session's limits by the size of the copies, so that only what the program adds counts against the limits.
+   */
   widen(bounds: SessionBounds): SessionBounds;
 }
 
@@ -53,7 +55,8 @@ export async function copyInputs(
     throw hostDiskFull(terms.hostReserveBytes);
   await unpack(list, staged.packs, root, signal).catch((error: unknown) => {
     const { code = '' } = error as NodeJS.ErrnoException;
-    // The sender's disk may be case-sensitive, or allow longer names than this one.
+    // These errors mean that this disk cannot hold the inputs' names. The sender's disk may be case-sensitive, or allow
+    // longer names.
     if (!['EEXIST', 'ENAMETOOLONG', 'EINVAL', 'EILSEQ'].includes(code)) throw error;
     throw new TaskError('invalid_args', `this host's disk cannot hold the names of the inputs (${code})`);
   });
@@ -75,8 +78,8 @@ export async function copyInputs(
 }
 
 /**
- * Returns where the program starts: in the folder of `file`, in `file` itself if that is a folder, or else in the
- * common folder.
+ * Returns where the program starts: in the folder of `file`, in `file` itself if that is a folder, or in the inputs'
+ * common parent folder if the job has no `file`.
  */
 export function startOf({ args, folders }: Pick<InputList, 'args' | 'folders'>): string {
   const [file = ''] = [args['file'] ?? []].flat();
@@ -85,7 +88,7 @@ export function startOf({ args, folders }: Pick<InputList, 'args' | 'folders'>):
 
 /**
  * Creates the listed folders and files. The system calls are synchronous, because the thread pool costs more than most
- * of them. They only touch this host's own state, and other work runs between two time slices.
+ * of them. They touch only this host's state directory, and the loop pauses regularly so that other work can run.
  */
 async function unpack(list: InputList, paths: readonly string[], root: string, signal: AbortSignal): Promise<void> {
   let sliceEndsAt = 0;

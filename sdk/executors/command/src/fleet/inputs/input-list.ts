@@ -15,8 +15,8 @@ export const MAX_PACKS = 128;
 export const MAX_MTIME_MS = 253_402_300_799_000;
 
 /**
- * The JSON values that a list may have: seven for each file, and one for its path in an argument. The spare values are
- * for the arguments' names.
+ * How many JSON values an input list may contain: seven for each file, one more for its path in an argument, and some
+ * spare values for the arguments' names.
  */
 const VALUES = { perEntry: 8, spare: 1_000 };
 

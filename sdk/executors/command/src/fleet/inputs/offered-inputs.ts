@@ -1,4 +1,7 @@
-/** Turns what a sender has staged into the files of one run. The run gets copies, because a program may change them. */
+/**
+ * Turns the input files that a sender has staged into the files for one run of an offered task. The run gets copies,
+ * because a program may change its inputs.
+ */
 import { constants, copyFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';

@@ -1,5 +1,5 @@
 /**
- * Tracks the packs that this process has uploaded to the gateway's store. Each is kept while a job uses it, and a
+ * Tracks the packs that this process has uploaded to the gateway's store. Each pack is kept while a job uses it, and a
  * little longer for the next job.
  */
 import type { FileStore } from '@reelhost/engine';
@@ -12,7 +12,9 @@ import { bytesOf, type KnownPack, planPacks } from './pack-plan.js';
 const IDLE_MS = 120_000;
 /** Limits the unused packs, which take space from other uploads. The packs of the job that ended last are exempt. */
 const MAX_IDLE = { packs: 64, bytes: 1024 ** 3 };
-/** An unavailable gateway must not delay the exit of this process. */
+/**
+ * How long `close` waits for the removal of packs, so that an unavailable gateway does not delay this process's exit.
+ */
 const CLOSE_WITHIN_MS = 2_000;
 
 export interface Pack extends KnownPack {

@@ -1,4 +1,7 @@
-/** Reads the files of a pack, back to back. The last bytes are withheld if any file has changed since the scan. */
+/**
+ * Reads the files of a pack, back to back. If any file has changed since the inputs were scanned, the last bytes are
+ * withheld, so that the upload cannot complete.
+ */
 import type { BigIntStats } from 'node:fs';
 import { constants, type FileHandle, open } from 'node:fs/promises';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -17,7 +20,8 @@ export function versionOf({ real, stats }: PackedFile): string {
 
 /** @throws TaskError `input_changed`, `invalid_args`, `file_error` */
 export async function* readPack(files: readonly PackedFile[]): AsyncGenerator<Uint8Array> {
-  // Wait for one tick before reading, because a write in the same tick as the scan does not change the fingerprint.
+  // Wait for one tick of the file system's clock before reading, because a write in the same tick as the input scan
+  // does not change the file's fingerprint.
   await wait(files.some(({ stats }) => hasCoarseTimes(stats)) ? TICK_MS.coarse : TICK_MS.fine);
   let chunk = Buffer.allocUnsafe(CHUNK_BYTES);
   let filled = 0;

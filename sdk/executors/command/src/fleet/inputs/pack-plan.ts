@@ -1,12 +1,16 @@
 /**
- * Decides which packs carry a job's files. A job takes an earlier job's pack only if all files in it are its own inputs
- * too, and unchanged. So a batch shares its packs, and no host gets a file that its job does not name.
+ * Decides which packs carry a job's files. A job reuses an earlier job's pack only if every file in the pack is
+ * unchanged, and is an input of the new job too. So a batch shares its packs, and no host gets a file that its job does
+ * not name.
  */
 
 /** These limits keep the number of packs small, because each costs a job one `stage` op. */
 const MAX_REUSED = 16;
 const MAX_OWN = 8;
-/** A named path of this size gets a pack of its own, which other jobs can take whatever else they name. */
+/**
+ * An input file or folder of at least this size gets a pack of its own, which other jobs can reuse whatever their other
+ * inputs are.
+ */
 const OWN_PACK_BYTES = 1024 ** 2;
 /** Once a pack has this size, the next file starts a new one, because a change to one file resends its whole pack. */
 const FULL_PACK_BYTES = 1024 ** 3;
@@ -17,7 +21,7 @@ export interface PlannedFile {
   /** A fingerprint that is equal for the same file with the same content. */
   readonly version: string;
   readonly bytes: number;
-  /** The path that the user has named, and its argument. */
+  /** The input path under which the file was found, and the argument in which the user has named that path. */
   readonly under: { readonly argument: string; readonly place: string };
 }
 

@@ -1,6 +1,6 @@
 /**
- * Warns if a sent job's inputs have changed since its submission, whose time the journal keeps across restarts and
- * retries.
+ * Warns if the inputs of a job for a fleet have changed since the job's submission. The journal keeps the submission
+ * time across restarts and retries.
  */
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';

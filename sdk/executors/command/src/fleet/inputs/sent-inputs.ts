@@ -30,7 +30,7 @@ export interface InputTask {
 }
 
 export class SentInputs {
-  /** The last name of the job's `file`. */
+  /** The last path component of the job's `file`. */
   readonly name: string | undefined;
   readonly #packs: readonly Pack[];
   readonly #list: Buffer;
@@ -90,7 +90,8 @@ export class SentInputs {
   }
 
   /**
-   * Uploads the packs in parallel. The largest upload belongs to the first op, so no runner is occupied before it ends.
+   * Uploads the packs in parallel. The pack with the most bytes to upload is staged first, so that no runner is
+   * occupied before that upload has ended.
    */
   async stage(session: Pick<MediaSession, 'stage'>): Promise<void> {
     const named = this.#packs.map(({ input }, index) => ({ input, name: packName(index) }));
@@ -105,7 +106,10 @@ export class SentInputs {
   }
 }
 
-/** Says where the program started, for its error. The sender does not know if the runner's task has a `working_dir`. */
+/**
+ * Returns a note for the error of a failed program, which says in which folder the program started. The note is
+ * conditional, because the sender does not know whether the runner's task has a `working_dir`.
+ */
 function startNoteOf(found: FoundInputs): string {
   if (found.named.length === 0) return '';
   const folder = join(commonFolder(found.named.map(({ place }) => place)), startOf(found));
