@@ -10,7 +10,9 @@ import { COMMAND_PARTS, OFFER_PARTS } from './part.js';
 /** Tests the full name of a component, such as `executor stt 2`. */
 export type PartTest = (name: string) => boolean;
 
-/** Maps each executor that has no block in the configuration from its component name to its name at the broker. */
+/**
+ * Maps the components for queued commands and offers, which have no block of their own, to their names at the broker.
+ */
 const IMPLIED_EXECUTORS: ReadonlyMap<string, string> = new Map([
   [COMMAND_PARTS.plain, `task:${COMMAND_TASKS.plain}`],
   [COMMAND_PARTS.withUses, `task:${COMMAND_TASKS.withUses}`],

@@ -22,7 +22,7 @@ export const NO_GUEST: GuestRules = {
   stay_awake: false,
 };
 
-/** Returns why the host may not work now, or null if it may. Of several reasons it returns the longest-lasting one. */
+/** Returns why the host may not work now, or null if it may. The reasons that usually last longer are checked first. */
 export function whyClosed(rules: GuestRules, facts: GuestFacts): GuestStatusFile['closed'] {
   const hours = rules.hours.flatMap((text) => parseWorkHours(text) ?? []);
   if (!isWorkTime(hours, facts.wallMs, facts.timeZone)) {

@@ -87,7 +87,7 @@ export class HealthRule {
     return false;
   }
 
-  /** Records a permanent failure, for which `unhealthy` is due at once. Returns false if that is announced already. */
+  /** Records a failure for which `unhealthy` is due at once. Returns false if `unhealthy` is announced already. */
   failedForGood(): boolean {
     const isDue = !this.#isAnnounced;
     this.#isAnnounced = true;

@@ -134,7 +134,7 @@ async function unsettled(names: readonly string[], stateDir: string, socket: str
     .flatMap((part) => {
       const own = runtimes.filter(({ name, runtime_id }) => (name || runtime_id) === part.executor);
       const isReady = part.executor === undefined ? answer !== null : isConnected(part, { connected });
-      // Wait for an executor's first start only if the host may work, because the executor does not start in a pause.
+      // Wait for a resident executor's first start only if the host may work, because it does not start in a pause.
       const isQueued = awaitsFirstStart(part, { connected }) && readGate(stateDir).isOpen;
       return stateOf(part, isReady, faultOf(own), isQueued) ?? [];
     });

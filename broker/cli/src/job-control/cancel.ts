@@ -107,7 +107,7 @@ async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise
       const before = ends.size;
       let foreign = 0;
       for (const state of states) foreign += await cancelState(state, until);
-      // Repeat until nothing changes, because a running job may have become a waiting one after those were listed.
+      // Repeat until nothing changes, because a running job may go back to waiting after the waiting jobs were listed.
       if (states.length === 1 || ends.size === before) return { foreign, dependents: await finish(client, startedAt) };
     }
   });

@@ -34,8 +34,8 @@ export async function retryAsOwner(client: BrokerClient, id: string): ReturnType
 }
 
 /**
- * Updates the `pass_env` values that are stored with a job from this shell, because a wrong API key is a common reason
- * to retry. If a job takes its values from the host instead, this warns when the shell's values differ.
+ * Replaces the `pass_env` values that are stored with a job by this shell's values, because a wrong API key is a common
+ * reason to retry. If a job takes its values from the host instead, this warns when the shell's values differ.
  */
 export async function renewValues(client: BrokerClient, jobs: readonly JobEntry[]): Promise<void> {
   const stateDir = requireStateDir(client);

@@ -64,7 +64,8 @@ export async function senderInvitation(
 
 async function knownAuthority({ caFile, places, url, replace }: JoinRequest): Promise<string | undefined> {
   if (caFile !== undefined) return caFile;
-  // Ignore errors, because a configuration that names the sender's token file is invalid until `join` has written it.
+  // Ignore errors, because a configuration with a `[[task]]` or `[[watch]]` for this gateway may be invalid until
+  // `join` has stored the sender's token.
   const bridge = replace ? undefined : await configuredBridge(places).catch(() => undefined);
   const isSame = bridge?.gateway !== undefined && new URL(bridge.gateway).origin.replace(/^ws/, 'http') === url.origin;
   return (isSame ? bridge.ca_file : undefined) ?? storedCredential(places.config, url.origin).caFile;

@@ -175,7 +175,7 @@ function brokerTroubles(broker: BrokerStatus, up: Up, work: WorkGate): Trouble[]
         : 'end the process that reads or replaced broker.sqlite; see the log of the broker';
     troubles.push({ code: 'journal_degraded', message, fix });
   }
-  // It is no problem that no executor is connected during a pause, if one is waiting on standby.
+  // No resident executor starts during a pause. If one waits for that start, the lack of executors is no problem.
   const isPostponed = !work.isOpen && expectedExecutors(up, broker).some(({ phase }) => phase === 'standby');
   if (broker.executors.length === 0 && broker.faults.length === 0 && !isPostponed) {
     const isKept = up?.alive === true && up.parts.some(({ name }) => /^(?:executor|task) /.test(name));

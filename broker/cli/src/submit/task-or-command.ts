@@ -16,7 +16,8 @@ import { type EnvFlags, namesOf } from './job-variables.js';
 import { lookUpTask, type TaskFacts } from './task-host.js';
 
 /**
- * The flags that are no older than `submit -- COMMAND`. A script that uses one cannot rely on the old `-- TASK` form.
+ * Flags that were added together with `submit -- COMMAND` or later. They suggest a command, because a script from the
+ * time when `--` could only precede a task does not use them.
  */
 const NEW_FLAGS = ['stdin', 'follow', 'at', 'runIf', 'outputs', 'noOutputs', 'mergeOutput'] as const;
 /** Matches a versioned task name, such as `acme.transcribe.v1`. */

@@ -17,7 +17,7 @@ const SAME_SIGNAL_MS = 250;
 
 /**
  * Returns an `AbortSignal` that the first SIGINT aborts, or the first SIGTERM unless the machine is shutting down. A
- * second SIGINT or SIGTERM ends the process.
+ * repeat of the same signal ends the process, except that a SIGTERM right after the first may be ignored.
  */
 export function interruptSignal({ until, abortsAtShutdown = false }: InterruptOptions = {}): AbortSignal {
   const controller = new AbortController();

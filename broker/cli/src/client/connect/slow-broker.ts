@@ -1,7 +1,8 @@
 /**
  * Decides how long a command that handles jobs waits for a running broker that is slow to reply, as on a slow disk. The
- * limit applies to the handshake and to each reply. It is shorter if the user gives `--timeout`, or if the host stops.
- * It does not cover the command's own writes to the state directory, which can block without a limit or a notice.
+ * limit applies to the handshake and to each reply. It is shorter if the user gives `--timeout`, or once the host has
+ * exited. It does not cover the command's own writes to the state directory, which can block without a limit or a
+ * notice.
  */
 import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import type { BrokerClient, ClientOptions } from '@reelhost/sdk';

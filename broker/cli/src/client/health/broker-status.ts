@@ -165,8 +165,8 @@ export async function askBroker<T>(
 }
 
 /**
- * Makes the broker check at once whether the host is paused. A broker that does not answer sees the change at its next
- * poll or start.
+ * Makes the broker read its policy and the host's pause again at once. A broker that does not answer sees a changed
+ * pause at its next poll or start.
  */
 export async function rereadGate(socket: string): Promise<void> {
   await askBroker(socket, GATE_WITHIN_MS, (client) => client.reloadPolicy()).catch(() => undefined);

@@ -164,7 +164,7 @@ export async function readHistory(
   let readBackTo = 0;
   const missing = (): number => limit + 1 - groups.size;
   const wantsMore = (job: JobView): boolean => {
-    // Failed jobs are listed by their end time, and all other jobs by their creation time.
+    // The list of failed jobs is sorted by end time, and the list of all jobs by creation time.
     const at = (failed ? job.completed_at : job.created_at) ?? 0;
     const isLeftOut =
       wholeOf(job) !== undefined ||

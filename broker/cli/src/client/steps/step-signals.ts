@@ -7,8 +7,8 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { BrokerClient } from '@reelhost/sdk';
 
 /**
- * The longest wait for the reply to a cancel, since the broker may be unavailable. A script that is being stopped has 2
- * s to exit, and this is half of that.
+ * The longest wait for the reply to a cancel, since the broker may be unavailable. A script that is being stopped has
+ * 2 s to exit, and this is half of that.
  */
 const STOP_WITHIN_MS = 1_000;
 /**

@@ -105,7 +105,8 @@ function nextHostPhase(step: Step): HostPhase {
   const { phase } = host;
   switch (phase.name) {
     case 'stoppingProducers':
-      // From this phase on, the policy tells the broker to drain. Stop the bridges and watches once it has been sent.
+      // From this phase on, the policy lets the broker start no job, except one that a running job waits for. Stop the
+      // bridges and watches only after an attempt to put that policy in force.
       if (host.tried < phase.since || !stopAll(step, 'bridge') || !stopAll(step, 'watch')) return phase;
       return { ...phase, name: 'finishing', since: ask(host) };
     case 'finishing': {
@@ -218,7 +219,7 @@ function followJobs(step: Step, { jobs: running, roots }: Snapshot): void {
     if (part.kind === 'executor') showWait(step, part.name, awaitedJobs(step, [part], phase) ?? []);
   host.hasSeenStall ||= jobs.some(({ stalled }) => stalled);
   host.hasSeenSteps ||= roots.some(({ hasSteps }) => hasSteps);
-  // Stop an executor now if the host's stop waits for none of its jobs, so that its `stop_sec` begins to run.
+  // Stop a busy executor now if the host's stop waits for none of its jobs, so that its `stop_sec` begins to run.
   const mayInterrupt = ({ jobId, repeatable, awaitedBy }: RunningJob): boolean =>
     repeatable &&
     awaitedBy === undefined &&

@@ -2,9 +2,9 @@
  * Manages the one process that serves all tasks. To the supervisor and the broker each task is a component of its own,
  * which a message starts and stops. The process starts with its first task and ends with its last.
  *
- * The process runs at the highest CPU priority that any of its tasks has, so that the programs of those tasks inherit
- * it and need no `nice`. A process cannot raise its own priority, so a second process starts if a reload adds a task
- * with a higher priority.
+ * The process runs at the highest CPU priority that any of its tasks has. The programs of the tasks with that priority
+ * inherit it, and need no `nice`. A process cannot raise its own priority, so a second process starts if a reload adds
+ * a task with a higher priority.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { niced, SHARED_FLAG, type TaskNews, type TaskOrder } from '@reelhost/daemon/internal';

@@ -82,8 +82,8 @@ const FORCED_STOP_MS = 3_000;
 /** The delay before a second signal, because two signals that arrive together would merge into one. */
 const SECOND_SIGNAL_MS = 250;
 /**
- * How long to wait for a task after its grace period, before the shared process counts as stuck. A task needs at most 4
- * s to end.
+ * How long to wait for a task after its grace period, before the shared process counts as stuck. A task then needs at
+ * most 4 s to end.
  */
 const OVERDUE_TASK_MS = 10_000;
 

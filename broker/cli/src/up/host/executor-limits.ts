@@ -123,7 +123,7 @@ export class ExecutorLimits {
         continue;
       }
       // Wait until the executor's only jobs are the overdue ones. If the broker has detached the overdue execution from
-      // its job, that job is running a new attempt, which is awaited too.
+      // its job, and the executor runs a new attempt of that job, wait for that attempt too.
       const jobs = awaitedJobs(status, [executor], 'all');
       if (!jobs?.every(({ jobId }) => overdue.some((work) => work.job_id === jobId && !work.detached))) continue;
       // Force the stop, because the overdue work has already had its `stop_sec` to end.
