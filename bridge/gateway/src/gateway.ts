@@ -171,8 +171,8 @@ export class Gateway {
   }
 
   /**
-   * Serves new connections with another certificate. If a private CA signed it, new invitations carry that CA's
-   * fingerprint.
+   * Serves new connections with another certificate. If its chain ends with a private CA's root certificate, new
+   * invitations carry that CA's fingerprint.
    * @throws if the certificate is unusable
    */
   useCertificate(pair: NonNullable<GatewayOptions['tls']>): void {

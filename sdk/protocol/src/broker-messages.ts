@@ -269,7 +269,7 @@ export interface Execute extends Base<'execute'> {
   readonly may_pin?: boolean;
   /**
    * Set for a step and its parts: the limit of the step's standard output, and the rules that it inherits from its
-   * parent job.
+   * parent job and that job's ancestors.
    */
   readonly step_rules?: Pick<TaskPolicy, 'ignore_pause' | 'cpu_priority'> & {
     readonly max_output_bytes?: number | undefined;

@@ -114,17 +114,17 @@ export const MAX_SOFTWARE_BYTES = 128;
 export const MAX_RESUME_ENTRIES = 1_024;
 /** `declarations.<task>.attributes` as JSON text. */
 export const MAX_ATTRIBUTES_BYTES = 16_384;
-/** The maximum number of entries in `declarations.<task>.idempotent_ops`. */
+/** The maximum number of entries in each of `declarations.<task>.ops` and `declarations.<task>.idempotent_ops`. */
 export const MAX_TASK_OPS = 256;
 /** `open_session.labels` as JSON text. */
 export const MAX_LABELS_BYTES = 4_096;
-/** The maximum number of job ids in one `watch` request. */
+/** The maximum number of job ids in one `watch` or `inspect` request. */
 export const MAX_WATCHED_JOBS = 1_024;
 /** The prefix of a string in a job's arguments that stands for a secret. The secret's name follows it. */
 export const SECRET_PREFIX = 'reelhost-secret:';
 /**
- * The maximum number of entries in `enqueue.secrets`. It exceeds the number of URLs that fit into one message from a
- * gateway, because such a message may restore a whole workspace.
+ * The maximum number of entries in `enqueue.secrets`. It is high, because one message from a gateway may restore a
+ * whole workspace, with a secret URL for each file.
  */
 export const MAX_SECRETS = 16_384;
 /** The maximum total size of the names and values in `enqueue.secrets`. */

@@ -1,7 +1,7 @@
 /**
- * Puts a marker into the id of each job that has an order in the state directory. Nobody then needs to search the disk
- * for the order of an unmarked job, and an executor can tell a lost order from a job that never had one. The marker
- * alone grants no rights.
+ * Puts a marker into the id of each job that has a command order: the files in the state directory that describe a
+ * user's command. Nobody then needs to search the disk for the command order of an unmarked job, and an executor can
+ * tell a lost order from a job that never had one. The marker alone grants no rights.
  */
 
 /** The suffix that marks a job id. The 80 bits before it are random. */

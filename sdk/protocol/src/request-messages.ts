@@ -121,7 +121,9 @@ export interface EnqueueOptions extends GivenLabels {
   readonly parent?: string;
   /** Extension: the step's name, unique within one attempt of `parent`. */
   readonly step?: string;
-  /** Extension: a digest of whatever defines a step's work besides its task and arguments. */
+  /**
+   * Extension: a text, such as a digest, that stands for whatever defines a step's work besides its task and arguments.
+   */
   readonly fingerprint?: string;
 }
 

@@ -37,8 +37,8 @@ export function connectToBroker(named: string): Socket {
 }
 
 /**
- * Returns an executor's socket path, or its copy in `/tmp/tay-<uid>` if a logout has removed the usual socket. The
- * broker listens at both paths.
+ * Returns `path`, unless it is an executor's socket that a logout has removed. It then returns the path with the same
+ * name in `/tmp/tay-<uid>`, if the broker listens there too.
  */
 function lastingPath(path: string): string {
   if (!EXECUTOR_SOCKET.test(path) || existsSync(path)) return path;

@@ -49,8 +49,7 @@ export function quarantineOf(strikes: readonly Strike[], rules: Rules): Quaranti
   let until = 0;
   let crashedAt = Number.NEGATIVE_INFINITY;
   for (const { workId, failedAt, code, message, isExcused, startedAt } of strikes) {
-    // Count an executor's crash only once. It fails all of the executor's running jobs, although one may have caused
-    // it.
+    // Count an executor's crash only once, because it fails all of its running jobs, whichever of them caused it.
     const isSameCrash = code === CRASH && (startedAt ?? failedAt) < crashedAt;
     if (code === CRASH && !isSameCrash) crashedAt = failedAt;
     if (isExcused !== true && !isSameCrash) works.add(workId);

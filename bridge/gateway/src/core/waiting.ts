@@ -30,7 +30,10 @@ export interface Candidate {
 export interface Waiting {
   readonly reason: 'busy' | 'unavailable' | 'avoided' | 'unmet' | 'no_runner';
   readonly message: string;
-  /** The requirements that no runner meets or, if there are none, those that the best match lacks. May be null. */
+  /**
+   * The requirements that no runner meets or, if there are none, those that the best match lacks. Null unless `reason`
+   * is `unmet`.
+   */
   readonly unmet: string | null;
   /** The number of runners that could take the job. */
   readonly runners: number;

@@ -33,8 +33,9 @@ export interface StrikeRow extends Strike {
 
 /**
  * The values of the column `strike`, which says whether a failure counts towards the runner's quarantine. An `excused`
- * failure may be the input's fault, and counts only once the same work has succeeded on another runner. A task's
- * non-zero exit code or crash is excused, and so is a failure that the same work has also had on another runner.
+ * failure may be the input's fault, so it cannot start a first quarantine until the same work has succeeded on another
+ * runner. A task's non-zero exit code or crash is excused, and so is a failure that the same work has also had on
+ * another runner.
  */
 export const STRIKE = { none: 0, counts: 1, excused: 2 } as const;
 

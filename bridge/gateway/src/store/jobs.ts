@@ -369,8 +369,8 @@ export class JobTable {
 }
 
 /**
- * Returns the statements that store a failure which an engine client has reported. They change nothing if the job has
- * ended or is being cancelled.
+ * Returns the statements that store a failure which an engine client has reported, or which the gateway has found
+ * itself. They change nothing if the job has ended or is being cancelled.
  */
 function failing(job: string, failure: NewFailure, now: number): Statement[] {
   const { op, code, message, fault } = failure;

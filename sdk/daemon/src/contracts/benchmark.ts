@@ -35,7 +35,7 @@ export type BenchmarkArgs = {
   readonly sizesOnly?: boolean | undefined;
   /** The time limit of each iteration, from the start of its program. */
   readonly timeoutSec: number;
-  /** Extra time for setting up containers: all iterations together may take `timeoutSec` plus `graceSec`. Default 0. */
+  /** All iterations together, including the setup of their containers, may take `timeoutSec` plus this. Default 0. */
   readonly graceSec?: number | undefined;
   readonly cpu: number;
   readonly memoryBytes: number;

@@ -100,7 +100,8 @@ async function encodeAndVerify(runner: PresetRunner, order: PresetOrder): Promis
 }
 
 function shortened({ argv, expected, ...rest }: Plan, limitSec: number): Plan {
-  // `limitSec` may fall between two frames, so an output that only ends earlier gets a notice instead of an error.
+  // `limitSec` may fall into a long gap between frames, so an output that only ends earlier gets a notice instead of an
+  // error.
   const cut = <Part extends { durationSec: number; isFirm: boolean }>(part: Part): Part =>
     part.durationSec > limitSec ? { ...part, durationSec: limitSec, isFirm: false } : part;
   return {

@@ -113,8 +113,8 @@ export function isInUse(found: Labels): boolean {
 }
 
 /**
- * Whether this container is left over from before a reboot. A running container never is. If its boot id differs, its
- * executor runs on another kernel, such as in the VM of Docker Desktop.
+ * Whether this container is left over from before a reboot. A running container with another boot id is not, because
+ * its executor runs on another kernel, such as that of Docker Desktop's VM.
  */
 export function isFromEarlierBoot(container: { readonly Labels: Labels; readonly State: string }): boolean {
   const [boot] = (container.Labels[LABEL.generation] ?? '').split('/');

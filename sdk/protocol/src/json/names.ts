@@ -75,8 +75,8 @@ export function grown(stack: Int32Array<ArrayBuffer>): Int32Array<ArrayBuffer> {
 }
 
 /**
- * A stack of the keys of all open objects. The keys of one object are adjacent, because a nested object closes before
- * the outer object's next key.
+ * A stack of the member names of all open objects. The names of one object are adjacent, because a nested object closes
+ * before the outer object's next name.
  */
 export class JsonNames {
   /** The number of names on the stack. */
@@ -85,7 +85,7 @@ export class JsonNames {
   private hashes = new Int32Array(FIRST_SLOTS);
   private starts = new Int32Array(FIRST_SLOTS);
   private ends = new Int32Array(FIRST_SLOTS);
-  /** The hash table of each open object that has many keys, by nesting depth. An entry holds a key's index plus 1. */
+  /** The hash table of each open object that has many names, by nesting depth. An entry holds a name's index plus 1. */
   private readonly tables: (Int32Array<ArrayBuffer> | undefined)[] = [];
 
   /** Begins a new text. */
@@ -126,8 +126,8 @@ export class JsonNames {
   }
 
   /**
-   * Whether the object's hash table contains this key. If not, this reserves a slot, and the caller must then add the
-   * key.
+   * Whether the object's hash table contains this name. If not, this reserves a slot, and the caller must then add the
+   * name.
    */
   private isInTable(hash: number, start: number, end: number, first: number, depth: number): boolean {
     const { hashes, count } = this;

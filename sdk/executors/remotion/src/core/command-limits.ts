@@ -17,8 +17,8 @@ const UNPAIRED: CommandLimits = { memoryBytes: 2 * GIB, processes: 256 };
 const PAIRED: CommandLimits = { memoryBytes: 4 * GIB, processes: 512 };
 const PAIRED_MEMORY_SHARE = 0.8;
 /**
- * The process limit for each CPU. The limit also counts threads, and the bundler, each browser tab and ffmpeg start
- * more threads on more CPUs.
+ * What each CPU adds to the default process limit. The limit also counts threads, and the bundler, each browser tab and
+ * ffmpeg start more threads on more CPUs.
  */
 const PROCESSES_PER_CPU = 64;
 

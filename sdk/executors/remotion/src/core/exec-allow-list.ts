@@ -48,8 +48,8 @@ export function checkExec(command: string, args: readonly string[]): Allowed | R
 }
 
 /**
- * Validates the arguments of `npm run NAME`. They must start with `--`, because npm reads anything before it as its own
- * options, which could choose another shell or folder.
+ * Validates the arguments of `npm run NAME`. If there are any, the first must be `--`, because npm reads its own
+ * options anywhere before that, and they could choose another shell or folder.
  */
 function checkScript(name: string, [separator, ...rest]: readonly string[]): Allowed | Refusal {
   if (separator !== undefined && separator !== '--')
