@@ -51,7 +51,7 @@ export interface SessionExecutor<Own extends object = object, Table extends Opti
   /** The executor's own ops that only move or read files, and so do not take its resources. */
   readonly fileOps?: readonly string[];
   readonly options?: Table;
-  /** A task that local users submit directly, without a session. It may run again after an interruption. */
+  /** A task that the host's owner submits directly, without a session. It may run again after an interruption. */
   readonly local?: {
     readonly task: string;
     run(context: LocalContext, services: Services & Own): Promise<JsonObject>;

@@ -103,8 +103,8 @@ export function toBt709(transfer: string | undefined, primaries: string | undefi
 
 /**
  * Returns filters that set alpha to half of the pixel's largest channel in BT.709. It is halved because that channel
- * can exceed the valid range. `colorchannelmixer` clips at zero, so it can compute max(r, g, b) as clip(clip(r - g) + g
- * - b) + b.
+ * can exceed the valid range. `colorchannelmixer` clips at zero, so it can compute max(r, g, b) as
+ * clip(clip(r - g) + g - b) + b.
  */
 function largestChannel(gamut: Matrix): string[] {
   const [r = [], g = [], b = []] = gamut.map((row, at) =>

@@ -28,8 +28,8 @@ import { runSent, type SentTask } from './sent-run.js';
 import { untilStopped } from './until-stopped.js';
 
 /**
- * The size limit for the default input paths that are declared to the broker, which refuses a task with 16 KiB of
- * attributes.
+ * Default input paths are declared to the broker only up to this total size, because the broker refuses a task with
+ * 16 KiB of attributes.
  */
 const MAX_DECLARED_BYTES = 4_096;
 

@@ -123,8 +123,8 @@ async function runProcess(
     // defeat `-d`, `--stop-timeout` and `--rm`. When the task stops they must be killed after all, because Podman has
     // no daemon, and a service manager would kill `podman stop`.
     sparesDaemonsUntil: containerDetach,
-    // If this process crashes, send SIGTERM to a `docker` client, because only the client can pass it on to the
-    // container. Do not do so for Podman, whose container may die with its client in the middle of a save.
+    // If this process crashes, the guard sends SIGTERM to a `docker` client, because only the client can pass it on to
+    // the container. Podman is excluded, because its container may die with its client in the middle of a save.
     terminatesAtCrash: containerDetach !== undefined && basename(launch.program) === 'docker',
     ...wrap?.([program, ...argv]),
     get killAfterMs(): number {

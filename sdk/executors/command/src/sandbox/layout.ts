@@ -7,8 +7,8 @@ import { isWithin } from '@reelhost/daemon/internal';
 import type { Route } from './route.js';
 
 /**
- * `shown` exposes a part of the host, read-only. `memory` is a writable folder in memory, `standIn` is the staging
- * folder, and `mask` hides a path.
+ * `shown` exposes a part of the host, read-only. `memory` is a writable folder in memory, `standIn` is a writable
+ * host folder (the staging folder, or an offered job's input copies), and `mask` hides a path.
  */
 export type MountKind = 'shown' | 'memory' | 'standIn' | 'mask';
 

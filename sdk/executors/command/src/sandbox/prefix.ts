@@ -10,13 +10,13 @@ import { type Route, routeOf, routesOf } from './route.js';
 
 const LIBRARIES = /^lib(?:32|64|x32|exec|s|.+\.so[.\d]*)?$/;
 /**
- * The paths that are shown from every installation prefix. Without `etc/fonts`, conda's fontconfig picks other fonts.
- * The rest of `etc` is left out, because it may hold keys.
+ * The paths of an installation prefix that are shown even without an installer's files (see MARKED_PARTS). Without
+ * `etc/fonts`, conda's fontconfig picks other fonts. The rest of `etc` is left out, because it may hold keys.
  */
 const COMMON_PARTS = ['bin', 'pyvenv.cfg', 'fonts', 'etc/fonts'];
 /**
- * Each of these folders is shown only if the installation prefix contains one of the paths listed for it, which only an
- * installer creates.
+ * Each of these folders is shown if the installation prefix contains one of the paths listed for it, which only an
+ * installer creates. `partsOf` has further rules that show `share`.
  */
 const MARKED_PARTS = {
   share: ['pyvenv.cfg', 'conda-meta', 'lib/pkgconfig', 'lib64/pkgconfig', 'share/man/man1'],
@@ -35,7 +35,8 @@ export interface PrefixProgram {
 
 /**
  * Returns the paths of the installation folder `prefix` that the sandbox must show. They never include the home folder
- * or `~/.local/share`, which holds keyrings and mail. It returns none for `/usr`, which is always shown.
+ * or `~/.local/share`, which holds keyrings and mail. It returns none for a prefix that is or contains the home
+ * folder, or that lies in `/usr`, which is always shown.
  */
 export async function partsOf(prefix: string, program: PrefixProgram, home: string): Promise<Route[]> {
   if (isWithin(home, prefix) || isWithin(prefix, '/usr')) return [];

@@ -18,7 +18,7 @@ import { smallestWithin } from './smallest.js';
 const MAX_COPIED_ENTRIES = 1_000;
 const MAX_COPIED_BYTES = 64 * 2 ** 20;
 /**
- * The maximum entries of a subfolder that is copied, so that a large one such as `.git` leaves capacity for other
+ * A subfolder with more entries than this is not copied, so that a large one such as `.git` leaves capacity for other
  * copies.
  */
 const MAX_SUBFOLDER_ENTRIES = 200;

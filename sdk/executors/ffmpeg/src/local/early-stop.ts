@@ -7,7 +7,7 @@ import { abortReason } from '@reelhost/session-ops/ops/op';
 
 /**
  * Interrupts the job if the executor is stopping. Call it when ffmpeg has ended without reporting progress. It skips
- * commands without an input, which never report progress, and those that redirect it with their own `-progress`.
+ * commands without `-i`, which may have no progress to report, and those that redirect it with their own `-progress`.
  * @throws the reason of `signal`
  */
 export async function throwIfStoppedEarly(argv: readonly string[], signal: AbortSignal): Promise<void> {

@@ -3,8 +3,8 @@
  *
  * The executor tries again when that can help: after connection faults, interim answers, and errors that the store
  * calls transient. It does not retry an expired or refused URL (403, or 400 with ExpiredRequest), but the op's error is
- * retryable, because the engine client can sign a new URL. It follows no redirect: the URL grants one object at one
- * host.
+ * retryable, because the engine client can get a new URL. The executor follows no redirect, because the URL grants one
+ * object at one host.
  */
 import { isTransientStoreAnswer } from '@reelhost/media';
 import { MAX_RETRY_AFTER_MS } from '@reelhost/media/internal';

@@ -29,7 +29,7 @@ export interface Services {
   executorName?: string;
   /** The CPU priority of the programs that ops run. */
   priority: Priority | 'normal';
-  /** Suspends programs while a pause forbids work on this host. */
+  /** Suspends programs while the owner's pause or a `[guest]` rule requires it. */
   hold: WorkHold;
   /**
    * The disk space that the executor's ops need in addition to the space reserved for the host. The source cache leaves

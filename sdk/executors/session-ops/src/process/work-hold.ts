@@ -1,6 +1,6 @@
 /**
- * Suspends programs while a pause forbids work on this host, and continues them afterwards. They keep their memory and
- * open files.
+ * Suspends programs while the owner's pause or a `[guest]` rule requires it, and continues them afterwards. They keep
+ * their memory and open files.
  *
  * A suspended job's timeouts on this host stop too. A gateway's timeouts keep running, and only the bridge knows them.
  * So an op from a gateway is not suspended while the bridge's status file marks its job with `runsOn`. If that file is

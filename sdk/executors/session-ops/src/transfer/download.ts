@@ -218,7 +218,7 @@ class Download {
 
   /**
    * Copies or pins a cache entry into the session. Returns undefined after a failure, so that the object is downloaded
-   * instead. If the cause was not the entry, such as a full disk, that download reports the error.
+   * instead. If the cause lies outside the entry, as with a full disk, that download meets the error too.
    */
   async #copy(cached: CachedSource, headers: IncomingHttpHeaders): Promise<TransferResult | undefined> {
     const { target, signal, cache } = this.request;

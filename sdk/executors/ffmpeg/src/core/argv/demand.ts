@@ -11,8 +11,8 @@ export const LIMITS = {
   /** Threads that options and encoder parameters name; ffmpeg itself advises against more than 16 for one coder. */
   'demand.threads': 256,
   /**
-   * The maximum number of inputs and of filters that open media. Each takes a file descriptor and, since ffmpeg 7, two
-   * threads, and an op has limits for both. A concat list may name more files.
+   * The maximum number of inputs and media-opening filters together. Each takes a file descriptor and, since ffmpeg 7,
+   * two threads, and an op has limits for both. A concat list may name more files.
    */
   'demand.inputs': 768,
   'demand.outputs': 64,

@@ -69,7 +69,7 @@ function ofName({ kind, name, index, options }: GivenFile, context: OptionContex
     const graph = checkGraph(name, context);
     return graph.ok ? [] : [denial(graph.problem, index, name)];
   }
-  // Check the extension only of an output file without `-f`. A stream or a URL does not get its format this way.
+  // Check the extension only of an output file without `-f`. Streams and URLs have rules of their own.
   if (kind === 'input' || format !== undefined || extensionOf(name) === '' || name.includes(':')) return [];
   const choice = outputKind(undefined, extensionOf(name));
   return choice.ok ? [] : [denial(choice.problem, index, name)];
