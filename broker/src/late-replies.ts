@@ -27,7 +27,11 @@ export class LateReplies {
     return this.#replaced.size > 0 && this.#replaced.delete(reply);
   }
 
-  /** Sends an error in place of each delayed reply that Tay's client cannot wait for. Returns the number of errors. */
+  /**
+   * Sends an error in place of each delayed reply of a type in {@link CHANGE_REPLIES} or {@link QUERY_REPLIES}, unless
+   * the client uses `reelhost.1` and can therefore wait. Replies to executors' reports are not replaced.
+   * @returns the number of errors sent
+   */
   answer(waiting: readonly Effect[]): number {
     const { engine, open } = this.connections;
     const answered = new Set<Connection>();

@@ -94,8 +94,9 @@ export class Core {
   /** How many jobs a named executor had when its connection ended. Kept until `executor_exited` arrives. */
   readonly jobsAtExit = new Map<string, number>();
   /**
-   * The jobs during which a signal from outside reelhost has stopped the executor too often. They fail when that
-   * executor reconnects. See peers/unannounced-stops.ts.
+   * The jobs that were interrupted too often because a signal from outside reelhost stopped their executor. When that
+   * executor reconnects, the broker fails those that are still in the state `available`. See
+   * peers/unannounced-stops.ts.
    */
   readonly stoppedTooOften = new Set<Job>();
   /** How many jobs a named executor has finished since its supervisor last reported its exit. */

@@ -18,7 +18,7 @@ const UNFINISHED = 'NOT EXISTS (SELECT 1 FROM outcomes WHERE outcomes.seq = jobs
 export class Frontier {
   /** The committed boundary between old and recent jobs, as the `seq` of the first recent job. */
   #stored = 0;
-  /** The boundary between old and recent jobs that the current transaction will commit. */
+  /** The value that `#stored` will have once the current transaction has committed. */
   #pending = 0;
   #newest = 0;
 

@@ -47,8 +47,9 @@ const POLL_MS = 500;
 /** The number of jobs queued beyond the free slots, so that no host idles while the next chunk's input is extracted. */
 const QUEUED_AHEAD = 2;
 /**
- * A chunk gets a second, parallel attempt once it has run this many times as long as the median encoding speed
- * predicts, whatever progress it reports.
+ * An attempt counts as slow, whatever progress it reports, once it has run this many times as long as the median
+ * encoding speed predicts. A slow chunk gets a second, parallel attempt only once, and only if no chunk is waiting to
+ * be submitted and another host has a free slot.
  */
 const LATE_FACTOR = 2;
 

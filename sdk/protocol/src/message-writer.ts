@@ -4,8 +4,8 @@ import type { ErrorCode } from './error-codes.js';
 import { type Encodable, quote, RawJson, stringify } from './json/raw.js';
 
 /**
- * The fields of a message after `version`, `type` and `request_id`. Parts may be raw, and undefined members are left
- * out.
+ * The fields of a message other than `version`, `type` and `request_id`. A {@link RawJson} value is written unchanged,
+ * and a field whose value is undefined is omitted.
  */
 export type MessageFields = { readonly [key: string]: Encodable };
 

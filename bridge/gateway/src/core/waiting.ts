@@ -21,7 +21,10 @@ export interface Candidate {
   readonly freeSlots: number;
   /** What blocks the runner from getting the jobs of a task, keyed by the task's op. */
   readonly taskObstacles?: ReadonlyMap<string, string>;
-  /** The ops of the tasks that could not start on the runner now. Undefined if it does not report them. */
+  /**
+   * The tasks whose jobs the runner says it cannot start at the moment, each named by its op. The field is undefined if
+   * the runner does not report such tasks.
+   */
   readonly blockedOps?: readonly string[] | undefined;
   /** When the runner's newest job started. */
   readonly startedAt: string | null;

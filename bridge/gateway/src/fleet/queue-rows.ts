@@ -6,7 +6,10 @@ import { type Candidate, obstacleFor, whyWaiting } from '../core/waiting.js';
 import type { LaneRow } from '../store/fleet.js';
 import { time } from './views.js';
 
-/** The maximum number of lanes that are checked for a matching runner. Further lanes count as served. */
+/**
+ * The maximum number of lanes (groups of waiting jobs with the same routing needs) for which {@link queuesOf} checks
+ * whether a runner can take their jobs. It checks the longest lanes, and assumes that the others have a runner.
+ */
 const MOST_LANES = 500;
 
 export function queuesOf(

@@ -68,7 +68,7 @@ export interface Job extends NewJob {
   readonly result: string | null;
   readonly metrics: string | null;
   readonly progress: string | null;
-  /** The latest keepalive. */
+  /** The time of the latest keepalive, the request by which a client says that it still wants this job. */
   readonly wantedAt?: number | null;
 }
 

@@ -40,7 +40,8 @@ export type UpConfig = Omit<z.infer<typeof Config>, 'state_dir' | 'socket'> & {
    */
   readonly loginSocket?: string;
   /**
-   * The key files of the whole configuration. Set in an on-demand host, which leaves out some tables that name them.
+   * The paths of all key and token files that the configuration file names, which sandboxes must hide from jobs. Only
+   * an on-demand host sets this field, because its configuration omits some of the tables that name those files.
    */
   readonly keyFiles?: readonly string[];
 };

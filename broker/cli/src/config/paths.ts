@@ -1,6 +1,7 @@
 /**
- * Decides where configuration, state and socket are by default: XDG on Linux, Library on macOS, /etc and /var/lib for
- * root. REELHOST_HOME overrides all of them. Creates nothing.
+ * Resolves the paths of the configuration file, the state directory and the socket, without creating anything. The
+ * defaults are the XDG folders on Linux, ~/Library on macOS, and /etc and /var/lib for root. REELHOST_HOME replaces
+ * only these defaults, so a path that an option or its own environment variable names still wins.
  */
 import { existsSync, lstatSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';

@@ -49,7 +49,10 @@ interface Answer extends Partial<PauseEffect> {
   readonly running?: number;
   /** How many scripts only wait for jobs that the pause keeps queued, if any. `running` leaves them out. */
   readonly heldScripts?: number;
-  /** Queued jobs that may still start as part of a running script, if any. */
+  /**
+   * The number of queued jobs that may start despite the pause, because a running script needs them. The field is
+   * absent if there are none.
+   */
   readonly toStart?: number;
   /** Executors and tasks with `ignore_pause`. */
   readonly exempt?: string[];

@@ -99,7 +99,10 @@ interface LocalJobs {
   readonly limited: number;
   /** How many of the awaited jobs may be cancelled, because the stop may interrupt the script that waits for them. */
   readonly cancellable?: number;
-  /** How many of the awaited jobs themselves wait for a job that cannot start now. */
+  /**
+   * How many of the jobs that the stop waits for are scripts blocked on another job that cannot start now. The jobs in
+   * `held` are not counted.
+   */
   readonly stalled?: number;
   /** Those of the awaited jobs that wait for a job which the stop keeps queued. The stop interrupts them. */
   readonly held?: readonly HeldJob[];

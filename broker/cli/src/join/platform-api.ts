@@ -40,7 +40,10 @@ export const Approval = z.object({
 });
 export type Approval = z.infer<typeof Approval>;
 
-/** The outcome of one poll. After `failed` the request may still be open. */
+/**
+ * The result of asking the platform once whether the pairing request has been decided. `failed` means that the poll got
+ * no usable answer, so the pairing request may still be pending.
+ */
 export type Polled =
   | { readonly kind: 'approved'; readonly approval: Approval }
   | { readonly kind: 'pending' }

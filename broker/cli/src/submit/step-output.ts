@@ -167,8 +167,8 @@ export class StepOutput {
   async #show(part: OutputPart): Promise<void> {
     if (part.kind === 'run') this.#readBytes = 0;
     else this.#readBytes += part.kind === 'bytes' ? part.bytes.length : (part.bytes ?? UNKNOWN_GAP_BYTES);
-    // Store the read position before printing, because these bytes are already in memory, and printing may block for
-    // long.
+    // Record how far the output has been read before printing this part, because printing may block for a long time.
+    // The part is already in memory, so the writer of the output may remove it from the disk.
     if (this.#readBytes >= NOTED_FROM_BYTES)
       writeReadPosition(this.#folder, this.handle.jobId, this.#run, this.#readBytes);
     await this.#pass(part);

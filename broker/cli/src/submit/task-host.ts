@@ -36,7 +36,10 @@ export interface TaskFacts {
   readonly required: readonly string[];
   /** What a job needs in order to fill the task's `{uses.…}` and `{after.…}`. */
   readonly demands?: JobDemands | undefined;
-  /** Whether the task's jobs read their dependencies on standard input. */
+  /**
+   * Whether the `[[task]]` sets `stdin`. Its jobs then read the results of their dependencies on standard input, so
+   * `submit` refuses `--stdin`.
+   */
   readonly hasStdin?: boolean;
   /** The names of the task's placeholders and inputs. Undefined unless it is a command task that is served now. */
   readonly placeholders?: readonly string[];

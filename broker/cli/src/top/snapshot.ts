@@ -117,7 +117,8 @@ export class SnapshotReader {
       active.some(({ from }) => from === 'gateway') ? readSessionStarts(client) : undefined,
       this.#readFailures(client, host),
     ]);
-    // A job with several ops, or one that has moved on between two requests, is listed once.
+    // Track the ids already listed, so that each job appears only once. The replies above can name a job twice if it
+    // runs several ops, or if its state changed between two of the requests.
     const seen = new Set<string>();
     const isQueued = ({ id, entry }: ActiveJob): boolean => !entry && queue.jobs.some((job) => job.id === id);
     const started = active.filter((job) => !isQueued(job));

@@ -24,7 +24,10 @@ const ROUNDS: readonly Readonly<Record<SectionName, number>>[] = [
 const MIN_FULL_ROWS = 12;
 /** From this height, the selected job gets a third row. */
 const MIN_TALL_ROWS = 30;
-/** The notices, and a message, may each take this share of the height. */
+/**
+ * The largest fraction of the screen's rows that the notices at the top may fill. The same limit applies separately to
+ * a message in the footer.
+ */
 const TEXT_SHARE = 1 / 4;
 
 /** Returns exactly one line for each row of the screen. */

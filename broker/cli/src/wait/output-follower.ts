@@ -1,6 +1,7 @@
 /**
- * Copies a job's output to this process's streams, byte for byte, while it is written. Its own notes go to standard
- * error. It waits for each write, so a slow reader costs no memory; the job does not wait for it.
+ * Copies a job's output, byte for byte, to this process's standard output and standard error while the job runs.
+ * reelhost's own notices go to standard error. The follower reads more output only after its last write has finished,
+ * so output does not pile up in memory if the receiving program is slow. The job does not wait for the follower.
  */
 
 import { createReadStream, existsSync, fstatSync } from 'node:fs';

@@ -7,7 +7,8 @@ import { recordTaskName } from './task-names.js';
 
 /** Keeps only the id of a finished job. */
 export function tombstoneJob(core: Core, job: Job): void {
-  // Record the task's name first, because releases before 0.5.0 did not, and this may be the task's only job.
+  // Record the name of the job's task before the job is dropped. Releases before 0.5.0 did not record task names, so a
+  // job that they ran may be the broker's only evidence that the task exists.
   recordTaskName(core, job);
   flushOutcome(core, job.id);
   core.recent.delete(job.id);

@@ -97,9 +97,10 @@ function keepWorking(core: Core, peer: Peer, ids: ReportIds, execution: Executio
 }
 
 /**
- * Whether a late report from this peer may release the resources that an abandoned execution still holds. Normally it
- * must come from the hold's own connection. For an executor without `reelhost.1`, any connection will do, because Tay's
- * Python client keeps working after a disconnect and reports on its new connection.
+ * Whether this peer's late report on execution `id` may release the resources that the execution still holds after the
+ * broker has abandoned it. Normally the report must arrive on the connection that ran the execution. If that executor
+ * did not use the protocol extension `reelhost.1`, any connection is accepted, because Tay's Python client keeps
+ * running a job after a disconnect and reports on its new connection.
  */
 function endsLeftover(core: Core, peer: Peer, id: string): boolean {
   const hold = core.holds.get(id);

@@ -85,7 +85,10 @@ export function reconcileKeptOps(core: Core, before: Policy): void {
   for (const peer of core.peers.values()) recordOps(core, peer);
 }
 
-/** The name of the executor that keeps this op to itself even while disconnected. Without `op`, any op counts. */
+/**
+ * Returns the name of the executor for which this op of `task` is reserved, if any. The policy rule `keeps_ops`
+ * reserves the ops of an executor even while it is disconnected. Without `op`, any reserved op of the task matches.
+ */
 export function keeperOf(core: Core, task: string, op?: string): string | undefined {
   for (const [name, lists] of core.keptOps) {
     const isListed = lists.some((list) => list.task === task && (op === undefined || list.ops.includes(op)));

@@ -90,8 +90,9 @@ function mayBeInUse({ pid, mark, boot, pidNamespace: namespace, isAbandoned }: W
 }
 
 /**
- * Flushes the folder's removal before it removes the note. The folder may be on another disk, and would stay if only
- * the note's removal survived a power cut.
+ * Deletes `note`, the file that records a work folder, after flushing the removal of that folder to disk. The two may
+ * be on different disks, so without the flush a power cut could bring back the folder but not its note, and nothing
+ * would clean the folder up.
  */
 function dropNote(note: string, folder: string): void {
   if (existsSync(dirname(folder))) flushFolderSync(dirname(folder));

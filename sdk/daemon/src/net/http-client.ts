@@ -1,6 +1,7 @@
 /**
- * Sends the requests of the engine client and of a bucket. It is like `fetch` with the proxy of the environment, and
- * with a private CA for some work only. Node's `fetch` takes a CA only for the whole process, and only at its start.
+ * Sends the HTTP requests of the engine client and the requests to storage buckets. It works like `fetch`, but uses the
+ * proxy that the environment variables name, and can trust a private certificate authority (CA) for selected requests.
+ * Node's `fetch` can trust an extra CA only for the whole process, and only if it is set at startup.
  */
 
 import { AsyncLocalStorage } from 'node:async_hooks';

@@ -62,7 +62,10 @@ export class OutageBudget {
   #spentMs = 0;
   #failures = 0;
 
-  /** The pause after a try that has failed after `tryMs`, at least `minPauseMs`. Undefined once the time is used up. */
+  /**
+   * Counts a failed try that took `tryMs`, and returns how many milliseconds to pause before the next try, which is at
+   * least `minPauseMs`. Returns undefined once the failed tries and pauses have used up {@link OUTAGE_MS}.
+   */
   pauseAfter(tryMs: number, minPauseMs = 0): number | undefined {
     this.#spentMs += Math.max(0, Math.min(tryMs, MAX_COUNTED_TRY_MS));
     if (this.#spentMs >= OUTAGE_MS) return undefined;

@@ -73,8 +73,9 @@ export function comparePieces(a: Piece, b: Piece): number {
 }
 
 /**
- * Removes a piece. One of an earlier run is replaced by a gap marker, because no later piece may exist to reveal the
- * gap.
+ * Deletes one file (a piece) of a job's output. If the piece belongs to a run before `lastRun`, a gap marker is left in
+ * its place. Readers otherwise detect missing output from the offset of the run's next piece, and an earlier run may
+ * have no next piece.
  */
 export function removePiece(folder: string, piece: Piece, lastRun: number): void {
   if (piece.run !== lastRun) markGap(folder, { ...piece, gap: 'limit' });

@@ -223,8 +223,9 @@ export class OutputWriter {
   }
 
   /**
-   * Returns the piece that a step evicts next on a full disk: one of an earlier run, or else the oldest piece of its
-   * standard output that is no longer being written.
+   * Returns the piece of a step's output to evict next when free disk space is within {@link MARGIN_BYTES} of the
+   * host's reserve, or below it. That is a piece of an earlier run, or else the oldest piece of standard output that is
+   * no longer being written. Returns undefined if no such piece exists or the job is not a step.
    */
   #oldestValue(run: number): Kept | undefined {
     if (this.limits.maxValueBytes === undefined) return undefined;

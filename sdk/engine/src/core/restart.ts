@@ -52,7 +52,10 @@ export interface LogWrite {
   readonly log: RunLog;
   /** Whether this is a job's first write. Only that write may create a log, so a log that was removed stays absent. */
   readonly isNewJob: boolean;
-  /** Whether the stored log may list ops of this session. If so, that log must be removed when this write fails. */
+  /**
+   * Whether the log that is already in the store may list ops of this session. If so and this write fails, the stored
+   * log must be removed, because a restart must not continue from a log that lacks an op.
+   */
   readonly hasOps: boolean;
 }
 

@@ -81,7 +81,8 @@ export async function encodeWhole(
         await session.publish(output.name, output.path, { isLast: output === outputs.at(-1) });
     return result;
   };
-  // Remove the partial files of killed downloads first, because this call may fail before its own downloads.
+  // Remove the partial output files that a killed earlier download left behind. Do so before the encode, because an
+  // encode that fails never reaches the download step, which would remove them.
   for (const { path } of outputs) await new Leftovers().remove(path);
   const group = new JobGroup(fleet, basename(title), requires, options);
   const result = await group.run(undefined, work, { onEvent }).finally(() => group.sweep());

@@ -167,7 +167,10 @@ export class Placement {
     throw new SessionLost(`${lost} runners were lost during this work, the last because ${why}`, { cause });
   }
 
-  /** Ends a job of an earlier run that this run cannot use. That is no fault of its runner. */
+  /**
+   * Cancels the gateway job that this run took over from an earlier run of the work but cannot continue, so that the
+   * work starts over in a new job. This does not count as a failure of the job's runner.
+   */
   async startOver(why: string, retryOptions: RetryOptions = this.retryOptions): Promise<void> {
     await this.#cancel(retryOptions);
     this.#context.onEvent?.({ type: 'lost', why });

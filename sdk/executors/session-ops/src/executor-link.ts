@@ -50,9 +50,11 @@ export class ExecutorLink {
   }
 
   /**
-   * Calls `open` until it succeeds. A stop does not interrupt a repeated `open`, so `up` may have to kill the executor.
+   * Calls `open` until it succeeds, and reports each failure to the broker as this executor's fault. A stop signal ends
+   * the pause between two calls but not a retry that is under way, so `up` may have to kill the executor if that retry
+   * hangs.
    * @returns false if a signal has ended the executor before `open` succeeded
-   * @throws the first failure, unless `up` started this process
+   * @throws the first error of `open`, without a retry, unless `up` started this process
    */
   async untilOpen(open: () => Promise<void>, faultOf: (error: Error) => ExecutorFault): Promise<boolean> {
     for (let delayMs = FIRST_RETRY_MS; ; delayMs = Math.min(MAX_RETRY_MS, delayMs * 2)) {

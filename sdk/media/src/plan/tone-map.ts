@@ -26,8 +26,9 @@ const KNEE = 0.6;
 const levelOf = (nits: number): number => (nits / WHITE_NITS) ** (1 / GAMMA);
 const MAX_LEVEL = levelOf(MAX_NITS).toFixed(4);
 /**
- * The weight with which the gamut matrix is applied to levels. The matrix is made for linear light, and this weight
- * keeps the error within 5 % for all colours of BT.709.
+ * The share of the gamut conversion matrix in the blend with the identity matrix that {@link largestChannel} applies.
+ * That function works on gamma-encoded levels, whereas the conversion matrix is meant for linear light. With this
+ * share, its error stays within 5 % for all colours of BT.709.
  */
 const MATRIX_SHARE = 0.7;
 

@@ -1,4 +1,7 @@
-/** Declares the state of an assigned job. state.ts describes the clock of its times. */
+/**
+ * Declares the state that the bridge keeps for each job that the gateway has assigned to it. Points in time are
+ * milliseconds on the clock in link/suspend-clock.ts, as in state.ts.
+ */
 import type { Assign, GatewayMessage } from '@reelhost/reelbolt-protocol';
 import type { OpOutcome, Progress } from '../../../core/work.js';
 

@@ -67,8 +67,8 @@ export interface HostChoice extends PathOptions {
   readonly wait?: boolean | undefined;
   readonly follow?: boolean | undefined;
   /**
-   * Whether the command submits a batch. A pause, or a stop without `--drain`, keeps a batch's jobs from starting even
-   * if a running job waits for them.
+   * Whether the command submits a batch of jobs. A single job may start during a pause or a stop if a running job waits
+   * for it. The jobs of a batch may not: they stay queued during a pause, and during a stop without `--drain`.
    */
   readonly isBatch?: boolean;
   /** Aborting ends the wait for a broker that does not listen, and shortens the wait for a reply. */
@@ -189,8 +189,8 @@ async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
       case 'start host': {
         const isFirst = attempt.started === undefined;
         await startHost(attempt);
-        // Restart the time limit, because a slow disk or a handshake with a host that has since ended may have used it
-        // up.
+        // Give the first host that this command starts the full START_WITHIN_MS to answer. The earlier deadline may
+        // already have passed, because of a slow disk or a handshake with a previous host that has since ended.
         if (isFirst) lateAt = Date.now() + START_WITHIN_MS;
         break;
       }

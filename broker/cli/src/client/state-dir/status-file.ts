@@ -78,7 +78,10 @@ export interface UpStatus {
   readonly pid: number;
   /** A fingerprint that distinguishes the process from a later one with the same id. */
   readonly mark: string | null;
-  /** The boot in which all its processes ran. Missing before 0.3.0. */
+  /**
+   * Identifies the system boot during which `up` wrote this file. A file from an earlier boot is stale, because all the
+   * processes that it lists have ended. Releases before 0.3.0 do not write this field.
+   */
   readonly boot?: string | null;
   readonly config: string;
   readonly startedAt: number;

@@ -130,7 +130,8 @@ function nextDeparture(step: Step, name: string, departure: Departure): Departur
   const part = step.parts.get(name);
   switch (departure.phase) {
     case 'serving':
-      // Keep the executor until the removed bridges are gone, because their jobs need its old stores and sandbox.
+      // A reload has removed the bridges in `departure.bridges`. Keep this executor running until they have stopped,
+      // because their remaining jobs need the stores and sandbox that the executor had before the reload.
       return departure.bridges.some((bridge) => host.departures.has(bridge)) ? departure : drain(host, 'all');
     case 'draining':
       if (part !== undefined && !isDrained(step, part, departure)) return departure;

@@ -11,7 +11,10 @@ export class LoadedScripts {
   /** @param onRead is called when {@link update} has another script to return */
   constructor(private readonly onRead: () => void) {}
 
-  /** Returns the known scripts of the running processes. New ones are read in the background, because a disk may hang. */
+  /**
+   * Returns the path and fingerprint of the script of each running executor, if that script has been read. The script
+   * of a newly started executor is read in the background, so that a hanging disk cannot block this call.
+   */
   update(parts: readonly PartView[]): LoadedScript[] {
     const known = this.#scripts;
     this.#scripts = new Map();

@@ -21,7 +21,7 @@ const COMMAND = [COMMAND_FILE, 'executor', 'command'];
 /** These flags keep the process small, because each job forks it, and a fork takes longer with more memory. */
 const NODE_FLAGS = ['--max-semi-space-size=1'];
 
-/** Called when one task ends while the process goes on. */
+/** A callback for a `[[task]]` component that has ended while the shared process keeps running other components. */
 type OnTaskEnd = (name: string, exit: Omit<PartExit, 'at'>) => void;
 
 export class SharedProcess {

@@ -20,7 +20,7 @@ const MAX_RETRY_MS = 1_000;
 /** What an executor should do, by the broker's last update. */
 type StandbyRequest = 'stop' | 'stay' | 'run';
 
-/** What the watch needs from the host. */
+/** The callbacks through which {@link StandbyWatch} reports updates to `up` and asks about its components. */
 interface WatchDependencies {
   readonly onUpdate: () => void;
   readonly hasResidents: () => boolean;

@@ -82,8 +82,9 @@ const FORCED_STOP_MS = 3_000;
 /** The delay before a second signal, because two signals that arrive together would merge into one. */
 const SECOND_SIGNAL_MS = 250;
 /**
- * How long to wait for a task after its grace period, before the shared process counts as stuck. A task then needs at
- * most 4 s to end.
+ * The extra time for a `[[task]]` component that has not stopped within its grace period, if killing the shared process
+ * would also end components that are not overdue. The supervisor tells the component to stop again, which should take
+ * at most 4 s, and kills the shared process only after this time.
  */
 const OVERDUE_TASK_MS = 10_000;
 

@@ -55,7 +55,10 @@ export class Notifier {
     return this.#givenUp?.then(() => undefined);
   }
 
-  /** Stops watching, and announces the waiting notices. The waiting ends are combined into one summary. */
+  /**
+   * Stops watching the host, and sends the notices that are still queued, within a time limit. The ended jobs that have
+   * not been announced yet are combined into one summary notice.
+   */
   async end(): Promise<void> {
     this.#feed?.close();
     this.#idle?.end();

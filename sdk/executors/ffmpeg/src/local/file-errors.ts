@@ -58,7 +58,10 @@ export const CODES: ReadonlyMap<string, DiskErrorCode> = new Map(
 export class FileErrors {
   /** The distinct disk errors of the inputs. */
   readonly reads: FileError[] = [];
-  /** The first disk error of an output, or the first error of any kind while an output was finished. */
+  /**
+   * The first error that ffmpeg logged for an output file. A disk error counts at any time. Another error counts only
+   * if it occurred while ffmpeg was finalizing the file, or if it made a target of the tee muxer fail.
+   */
   write: FileError | undefined;
   /**
    * A segment that the HLS muxer could not create. ffmpeg gives no reason, and exits with 0 if it was the last segment.

@@ -62,7 +62,8 @@ export function needsFreeName({ isSegment, replaces }: FinishedFile): boolean {
 }
 
 /**
- * Refuses a segment whose name is taken by a file that plays differently and may not be replaced.
+ * Throws if a new HLS or DASH segment may not overwrite the file that already exists at its destination, unless that
+ * file would play the same as the new segment.
  * @throws TaskError output_exists
  */
 export async function refuseTakenSegment(file: FinishedFile): Promise<void> {

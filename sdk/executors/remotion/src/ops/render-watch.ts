@@ -9,7 +9,10 @@ import type { WorkspaceRun } from './services.js';
 /** The minimum time between two progress reports. */
 const REPORT_MS = 250;
 
-/** Runs a command, and watches it if it is a render. @throws TaskError `timeout` without progress, and what `run` throws */
+/**
+ * Runs a command. If the command is or may be a render, this also reports its progress and aborts it when it stalls.
+ * @throws TaskError `timeout` if a render makes no progress for `stallSec`, and any error of `run.files.run`
+ */
 export async function runWatched(
   { argv, progress: shown }: Allowed,
   command: Omit<Command, 'argv'>,

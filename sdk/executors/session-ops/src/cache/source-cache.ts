@@ -136,7 +136,11 @@ export class SourceSlot {
     return (sharedName === undefined ? undefined : await this.#open(sharedName)) ?? this.#open(name);
   }
 
-  /** Returns the digest check that a use must run if the entry's content was never compared with its ETag. */
+  /**
+   * Returns a check that compares the cached content with the digest in its ETag, which the caller must run when it
+   * uses the entry. Returns undefined if the entry is already marked as validated, if the op names the SHA-256 that it
+   * expects, or if the ETag contains no digest.
+   */
   checkOf({ facts }: CachedSource, headers: IncomingHttpHeaders): DigestCheck | undefined {
     const claimed = facts.isValidated || this.sha256 !== undefined ? undefined : claimedDigest(facts.etag, headers);
     return claimed === undefined ? undefined : new DigestCheck(claimed, facts.sha256);

@@ -18,8 +18,9 @@ export interface LeftoverGrace {
 }
 
 /**
- * The maximum number of forks on the host for which `hasLeftNothing` trusts the order of pids. It takes far more forks
- * for the pids to wrap around.
+ * {@link hasLeftNothing} returns false if the host has started more than this many processes and threads since the
+ * program began. That function assumes that later processes have higher pids, which holds until the pids wrap around.
+ * The limit is far below the number of forks that it takes to cycle through all pids.
  */
 const MAX_FORKS = 200;
 const MAX_ROUNDS = 3;

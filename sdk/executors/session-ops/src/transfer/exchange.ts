@@ -6,7 +6,10 @@ import { isStoreAway, MAX_RETRY_AFTER_MS } from '@reelhost/media/internal';
 import { delayBefore, judgeAnswer, parseRetryAfter } from '../core/retry-policy.js';
 import { asTransferError, redactUrl, TransferError } from './transfer-error.js';
 
-/** The maximum bytes that are read of a response body that is not the object. */
+/**
+ * The maximum number of bytes to read from a response body that holds a message from the store, such as an error text,
+ * rather than a file's content.
+ */
 const REMARK_BYTES = 8 * 1024;
 const REMARK_MS = 1_000;
 const MIN_SPACE_WAIT_MS = 1_000;
