@@ -10,7 +10,7 @@ import { DatabaseAway } from '../store/database.js';
 
 const EVERY_MS = 1_000;
 /**
- * The maximum time between events while the database is available. Proxies close silent connections, and the dashboard
+ * The maximum time between events, also during a database outage. Proxies close silent connections, and the dashboard
  * reconnects after 30 s of silence.
  */
 const SIGN_OF_LIFE_MS = 15_000;
@@ -33,10 +33,6 @@ export function sendUpdates(
     // Stops proxies such as nginx from buffering the events.
     'x-accel-buffering': 'no',
   });
-  const write = (changed: readonly string[]): void => {
-    spokenAt = clock.now();
-    response.write(`data: {${[`"at":${spokenAt}`, ...changed].join(',')}}\n\n`);
-  };
   const changes = (view: object): string[] =>
     Object.entries(view).flatMap(([name, value]) => {
       const text = JSON.stringify(value);
@@ -44,6 +40,12 @@ export function sendUpdates(
       sent.set(name, text);
       return [`${JSON.stringify(name)}:${text}`];
     });
+  const send = (view: object): void => {
+    const changed = changes(view);
+    if (changed.length === 0 && clock.now() - spokenAt < SIGN_OF_LIFE_MS) return;
+    spokenAt = clock.now();
+    response.write(`data: {${[`"at":${spokenAt}`, ...changed].join(',')}}\n\n`);
+  };
   const round = async (): Promise<void> => {
     const now = clock.now();
     if (now - checkedAt >= CHECK_EVERY_MS) {
@@ -51,15 +53,13 @@ export function sendUpdates(
       if (!(await isAllowed())) return void response.end('event: over\ndata: {}\n\n');
     }
     if (response.writableNeedDrain) return;
-    const changed = changes({ trouble: null, ...viewOf(await fleet.now(), question) });
-    if (changed.length > 0 || now - spokenAt >= SIGN_OF_LIFE_MS) write(changed);
+    send({ trouble: null, ...viewOf(await fleet.now(), question) });
   };
   const repeat = (): void => {
     round()
       .catch((cause: unknown) => {
         if (!(cause instanceof DatabaseAway)) log('error', 'page.failed', { error: String(cause) });
-        const changed = changes({ trouble: 'The database is unavailable. This data may be out of date.' });
-        if (changed.length > 0) write(changed);
+        send({ trouble: 'The database is unavailable. This data may be out of date.' });
       })
       .finally(() => {
         if (!response.writableEnded && !response.destroyed) stopTimer = clock.at(clock.now() + EVERY_MS, repeat);
