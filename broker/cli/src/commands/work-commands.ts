@@ -48,7 +48,10 @@ export function declareWorkCommands(maker: CommandMaker): void {
     .argument('[args...]', 'after "--": an ffmpeg command; {in} is the video, {out} the result without extension')
     .option('--out <folder>', 'where the results go; optional with --task')
     .option('--task <name>', 'submit a job of this task for each file')
-    .option('--args <json>', 'with --task: its arguments, with {in}, {name} and {out} (default: {"file":"{in}"})')
+    .option(
+      '--args <json>',
+      'with --task: its arguments, with {in}, {name} and {out} (default: {"file":"{in}"}; --out adds "out":"{out}")',
+    )
     .option(
       '--ext <list>',
       'only these extensions, such as pdf,txt (default: video and audio; with --task all)',
