@@ -7,6 +7,8 @@ it.each([
   ['C1 controls and bidi overrides', 'a\u009b\u202eb\x07\x08', ['ab']],
   ['a redrawn progress bar', ' 10%\r 99%\r100%\r\nnext\r', ['100%', 'next']],
   ['tabs and empty lines', '\na\tb\n\n', ['', 'a       b', '']],
+  ['several tabs', 'a\t\tb', ['a         ', '      b']],
+  ['a tab after wide characters', '日本\tb', ['日本    b']],
   ['wide characters', 'x日本語日本語', ['x日本語日', '本語']],
 ])('shows %s as inert text', (_name, text, rows) => {
   expect(outputRows(text, 10, 5)).toEqual(rows);

@@ -1,5 +1,5 @@
 /** Turns the end of a job's output into rows of text without escape sequences or control characters. */
-import { firstCells } from '../terminal/cells.js';
+import { cellsOf, firstCells } from '../terminal/cells.js';
 import { plain } from '../terminal/terminal.js';
 
 const ESC = '\u001b';
@@ -29,10 +29,12 @@ function visible(line: string): string {
     .map((piece, at) => (at === 0 ? piece : piece.replace(SEQUENCE, '')))
     .join('');
   const last = bare.split('\r').findLast((version) => version !== '') ?? '';
-  return last
-    .split('\t')
-    .map(plain)
-    .reduce((before, cell) => before + ' '.repeat(TAB_STOP - (before.length % TAB_STOP)) + cell);
+  const fields = last.split('\t').map(plain);
+  return fields.map((field, at) => (at === fields.length - 1 ? field : padToTabStop(field))).join('');
+}
+
+function padToTabStop(field: string): string {
+  return field + ' '.repeat(TAB_STOP - (cellsOf(field) % TAB_STOP));
 }
 
 function wrap(line: string, columns: number): string[] {
