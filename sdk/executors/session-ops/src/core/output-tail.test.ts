@@ -24,6 +24,13 @@ describe('the end and the beginning of an output', () => {
     );
   });
 
+  it('keep a copy of the end of a `Buffer`, and no view of it', () => {
+    const [tail, chunk] = [new TailBuffer(3), Buffer.from('abcdef')];
+    tail.feed(chunk);
+    chunk.fill(0);
+    expect(decoder.decode(tail.bytes())).toBe('def');
+  });
+
   it('are never cut inside a character', () => {
     fc.assert(
       fc.property(text, fc.nat({ max: 500 }), (whole, at) => {

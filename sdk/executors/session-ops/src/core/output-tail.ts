@@ -14,8 +14,8 @@ export class TailBuffer {
 
   feed(chunk: Uint8Array): void {
     this.total += chunk.length;
-    // Copy the bytes, so that a slice does not keep a large socket buffer alive.
-    this.#chunks.push(chunk.slice(Math.max(0, chunk.length - this.limit)));
+    // Copy the bytes, because a view, such as a `Buffer`'s `slice`, would keep the whole chunk alive.
+    this.#chunks.push(new Uint8Array(chunk.subarray(Math.max(0, chunk.length - this.limit))));
     this.#held += Math.min(chunk.length, this.limit);
     if (this.#held > this.limit * 2 || this.#chunks.length > 1024) {
       const kept = this.bytes();
