@@ -150,7 +150,8 @@ export class HostProperties {
     this.#check(4, ![...programs].some(({ plan }) => plan.name === name), `the predecessor of ${name} runs`);
     // The supervisor tries only once to notify the broker, so that a failing broker cannot hold up a restart.
     if (executor === undefined || this.#hasTrouble) return;
-    // A job that has already asked for the end of the standby goes to the successor.
+    // Ignore the placeholder of a non-resident executor that is already leaving standby, because the job that woke it
+    // will run on the successor.
     const offers = ({ name, tasks, standby }: Message): boolean =>
       name === executor && Object.keys(tasks).length > 0 && (standby !== 'starting' || plan.resident !== undefined);
     const { data } = broker.ask('inspect', { what: 'runtimes' });

@@ -71,7 +71,10 @@ export function failureReason(log: string): string | undefined {
   return reason?.replace(/^(?:x26[45] |Svt)\[error\]: /, '').slice(0, MAX_REASON_CHARACTERS);
 }
 
-/** Strips colours and prefixes. With `-loglevel level`, it also drops lines that are neither errors nor milestones. */
+/**
+ * Strips colours and prefixes from a line of ffmpeg's log. A line with a level (`-loglevel level`) is kept only if it
+ * is an error or marks a finished phase, such as `Stream mapping:`.
+ */
 function parseLine(raw: string): Line[] {
   const line = raw
     .slice(0, MAX_LINE_CHARACTERS)

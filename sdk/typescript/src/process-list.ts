@@ -11,8 +11,8 @@ export interface ListedProcess {
   readonly session?: number | undefined;
   readonly name: string;
   /**
-   * Whether the process's environment has a variable that starts with this text. Always false for another user's
-   * process, and on macOS for Apple's own programs.
+   * Whether the process's environment has a variable that starts with this text. On Linux the text also matches inside
+   * a variable. Always false for another user's process, and on macOS for Apple's own programs.
    */
   hasVariable(beginning: string): boolean;
 }

@@ -208,8 +208,8 @@ export class Run {
   }
 
   /**
-   * Handles a program that a shutdown may have ended, and returns whether the job is affected. The job is affected only
-   * while its handler runs and the executor is stopping.
+   * Interrupts the job because a shutdown may have ended one of its programs: at once for `now`, and otherwise only if
+   * the handler then fails. It does so, and returns true, only while the handler runs and the executor is stopping.
    */
   #interrupt(when: InterruptWhen): boolean {
     if (this.#handlerEnd !== undefined || this.#hooks.isStopping?.() !== true) return false;

@@ -144,7 +144,10 @@ export class JobsInHand {
     return job;
   }
 
-  /** Tells the runner to stop, once, and releases a waiting op. A runner of another replica is told by that replica. */
+  /**
+   * Sends the job's runner one `cancel`, and answers the requests that wait for the job's current op with `cancelled`.
+   * If the runner is connected to another replica, that replica does this.
+   */
   tellCancelled(jobId: string, reason: CancelReason, deadline: number | null): void {
     this.#atDeadline(deadline ?? this.parts.clock.now());
     const inHand = this.parts.runners.ofJob(jobId);

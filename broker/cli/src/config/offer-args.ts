@@ -84,7 +84,7 @@ export function markWholeBounds(json: Record<string, unknown>, toml: string): vo
         Object.assign(fieldsOf(entries[at]), { [key]: fieldsOf(exact)[key] });
 }
 
-/** Sorts the entries by their kind. */
+/** Splits the entries of `offer_args` into allowed values (`args`), numeric ranges and free text. */
 export function offeredArgsOf(table: Readonly<Record<string, OfferedArg>> = {}): OfferedArgs {
   const entries = Object.entries(table);
   const ranges = entries.filter((entry): entry is [string, OfferedRange] => 'isWhole' in entry[1]);

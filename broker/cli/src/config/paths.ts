@@ -104,7 +104,8 @@ function bestSocket({ socket, lasting }: BrokerAddressFile): string {
 }
 
 /**
- * Returns whichever path of an executor's socket exists. A job inherits one of the two paths, but after a logout, or
+ * An executor's socket can have two paths: beside the broker's usual socket, and beside its persistent socket. Returns
+ * `socket` if it exists, and otherwise the other path if that exists. A job inherits one path, but after a logout, or
  * with its own `/tmp`, it may see only the other.
  */
 function visibleSocket(socket: string, noted: BrokerAddressFile | null): string {

@@ -1,6 +1,6 @@
 /**
- * Reports the outcome of the jobs that a stop waited for. It cannot be predicted, because a script may begin to wait
- * for queued jobs long after the stop began.
+ * Reports, after the host has exited, which of the jobs that a stop waited for did not finish. That is not known when
+ * the stop begins: a running script may later wait for a job that the stop keeps queued, and is then interrupted.
  */
 
 import { serviceStart } from '../client/caller/own-service.js';

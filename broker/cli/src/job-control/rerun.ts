@@ -68,7 +68,10 @@ interface Rerun {
   readonly notes: readonly string[];
 }
 
-/** All jobs are validated before the first is submitted. @returns 0, or with `--wait` what `wait` returns */
+/**
+ * Submits finished jobs again as new jobs, after validating all of them.
+ * @returns 0, or with `--wait` or `--follow` the exit code of waiting for them
+ */
 export async function rerun(words: readonly string[], options: RerunOptions): Promise<number> {
   const { wait = false, json = false } = options;
   const jobs = await withBroker({ ...options, submits: true }, (client) => findJobs(client, words));

@@ -1,4 +1,4 @@
-/** Defines the types and helpers that the two ways to join share with each other and with `leave`. */
+/** Defines the types and functions that `leave` and the ways to join (approval, invitation, as a sender) share. */
 import { existsSync } from 'node:fs';
 import { readCaFile } from '@reelhost/daemon/extra-ca';
 import type { UpConfig } from '../config/config.js';

@@ -16,7 +16,7 @@ const NO_SHELL = `needs a shell; write sh -c '…', or put it in single quotes`;
 
 /**
  * Maps each line that is not blank. `read` returns undefined to skip one.
- * @throws CommandError usage, which names the first lines for which `read` has thrown
+ * @throws CommandError usage, which names the first lines for which `read` has thrown a `CommandError`
  */
 export function mapLines<T>(text: string, read: (text: string, line: number) => T | undefined): T[] {
   const results: T[] = [];

@@ -123,7 +123,7 @@ export class OutputFollower {
     this.line.end();
     const { id, since = 0, lines } = this.job;
     const saved = jobFile(this.stateDir, id, 'stdout');
-    // The saved standard output of ffmpeg is media, which has no lines.
+    // Skip ffmpeg's saved standard output if only the last lines were requested, because it is media and not text.
     if (lines === undefined && existsSync(saved))
       for await (const bytes of createReadStream(saved)) await this.#write('stdout', bytes);
     if ((outputRemovedAt(outputDirOf(this.stateDir), id) ?? -1) >= since)

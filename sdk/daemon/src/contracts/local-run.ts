@@ -129,8 +129,8 @@ export interface FoundFile {
   /** `results` were made from another file that had this name, so whatever the job replaces is kept as a backup. */
   readonly needsBackup?: boolean;
   /**
-   * The entries of `results` that get a backup even without `needsBackup`. They are segments that were made from
-   * another file with this name. Since 0.13.0.
+   * The fingerprints in `results` whose files get a backup before they are replaced, even without `needsBackup`. These
+   * files are a playlist's segments, left over from an earlier input that had the same name as this one. Since 0.13.0.
    */
   readonly inherited?: readonly string[] | undefined;
   /** The watch's output folder; absolute. The job never creates it, and fails as `output_folder` while it is missing. */

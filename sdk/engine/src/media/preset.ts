@@ -32,7 +32,10 @@ export interface PresetResult {
   readonly durationSec: number;
 }
 
-/** The ops that a preset needs. */
+/**
+ * Runs ffmpeg, and returns its log. `argv` builds the arguments, and is called again if the work moves to another host.
+ * It receives that host's ffmpeg version, if the gateway knows it.
+ */
 export interface PresetRunner {
   readonly ffprobe: Ffprobe;
   /** Calls `argv` anew on each runner, with its ffmpeg version if the gateway knows it. @returns the log */

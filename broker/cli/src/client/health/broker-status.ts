@@ -42,7 +42,7 @@ export interface ExecutorStatus {
   readonly inFlight: number;
   /** The number of its slots. */
   readonly maxConcurrency: number;
-  /** Time since its last message, in milliseconds; null when the broker does not measure it. */
+  /** How long the executor has been silent, in milliseconds, once it has missed a `ping`. Null while it answers. */
   readonly silentMs: number | null;
   /** Set while the executor is stopped for lack of work: `stopping`, `stopped` or `starting`. A job starts it again. */
   readonly standby?: string;

@@ -17,7 +17,11 @@ const TASK_ALIASES: ReadonlyMap<string, readonly string[]> = new Map<string, rea
 /** How many of the newest jobs are searched for a task to suggest for a misspelt name. */
 const JOBS_FOR_ADVICE = 500;
 
-/** @throws CommandError usage for a name that no executor serves and no kept job has, unless `onlyWarns` */
+/**
+ * Translates the task names that a user typed into the broker's task keys.
+ * @throws CommandError usage for a name that no executor serves and no kept job has, unless `onlyWarns` is set, or no
+ * host runs and no known name is similar
+ */
 export async function taskKeys(
   client: Broker,
   names: readonly string[],

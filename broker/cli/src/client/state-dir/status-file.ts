@@ -132,8 +132,9 @@ export function readUpStatus(stateDir: string): UpStatus | null {
 }
 
 /**
- * Returns an extra line for an error about an unusable state directory, or '' unless the status file names another
- * boot. This is only a hint, because a crash before a reboot leaves such a file too.
+ * Returns a line for an error, saying that another machine may use the state directory, if the status file has another
+ * boot id. Otherwise returns ''. It is only a hint, because a crash and a reboot of this machine also leave such a
+ * file.
  */
 export function otherMachineHint(stateDir: string): string {
   try {

@@ -134,7 +134,10 @@ async function makeFifos(count: number): Promise<number[]> {
   }
 }
 
-/** Opens both ends of a FIFO. On failure it closes the FIFO for good, because a program may have changed its mode. */
+/**
+ * Opens both ends of a pooled FIFO. On failure it closes `fifo` too, so that it is never reused, because an earlier
+ * job's program may have changed its permissions.
+ */
 function openEnds(fifo: number): [read: number, write: number] {
   const opened = [fifo];
   try {

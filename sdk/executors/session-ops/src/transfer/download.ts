@@ -237,8 +237,8 @@ class Download {
         pin !== undefined && cache !== undefined && (await cached.pinTo(pin, cache.verified, check, onChecked));
       if (!pinned) {
         await this.#admit(bytes).catch((error: unknown) => {
-          // Try the copy even if the disk seems full, because an evicted cache entry that is still open may occupy the
-          // space that the copy needs.
+          // Ignore a full disk here, because the copy checks the space again. If that check fails too, the caller
+          // closes the cache entry, which frees its space if it was evicted, and downloads the object instead.
           if (!(error instanceof TransferError && error.retryable)) throw error;
         });
         await cached.copyTo(target, check, (done) => {
