@@ -2,6 +2,7 @@
  * Edits the text of a configuration and keeps its comments and order, which the TOML library would drop. The library
  * still does all parsing. The text must be valid TOML.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { parse, stringify } from 'smol-toml';
 
 /** A header, a key with its whole value, a comment or an empty line. */
@@ -23,7 +24,7 @@ export function withTopKey(text: string, key: string, value: readonly string[]):
   const line = stringify({ [key]: value }).trimEnd();
   const lines = statements.map((each) => each.text);
   const old = statements.findIndex((each) => each.table === undefined && each.key === key);
-  if (old >= 0) return lines.with(old, line).join('\n');
+  if (old >= 0) return lines.toSpliced(old, 1, ...commentsIn(lines[old] ?? ''), line).join('\n');
   const first = statements.findIndex(({ kind }) => kind !== 'other');
   // Comments right above the first statement belong to it.
   const at = lines.slice(0, Math.max(0, first)).findLastIndex((each) => each.trim() === '') + 1;
@@ -40,8 +41,11 @@ export function withKeys(text: string, table: string, values: Values): string {
     return `${withoutTable(text, table).trimEnd()}\n\n${stringify({ [table]: merged })}`;
   }
   return statements
-    .filter((each) => !(each.table === table && each.key !== undefined && Object.hasOwn(values, each.key)))
-    .map((each) => (each === header ? `${each.text}\n${stringify(values).trimEnd()}` : each.text))
+    .flatMap((each) => {
+      if (each === header) return [each.text, stringify(values).trimEnd()];
+      const isReplaced = each.table === table && each.key !== undefined && Object.hasOwn(values, each.key);
+      return isReplaced ? commentsIn(each.text) : [each.text];
+    })
     .join('\n');
 }
 
@@ -65,10 +69,10 @@ function statementsOf(text: string): Statement[] {
   for (const line of text.split('\n')) {
     lines.push(line);
     const own = lines.join('\n');
-    const names = namesIn(own);
-    if (names === undefined) continue;
+    const meaning = parsed(own);
+    if (meaning === undefined) continue;
     lines = [];
-    const [name] = names;
+    const [name] = Object.keys(meaning);
     const kind = name === undefined ? 'other' : own.trimStart().startsWith('[') ? 'header' : 'value';
     if (kind === 'header') table = name;
     statements.push({ text: own, kind, table, key: kind === 'value' ? name : undefined });
@@ -77,9 +81,21 @@ function statementsOf(text: string): Statement[] {
   return statements;
 }
 
-function namesIn(text: string): string[] | undefined {
+/** Returns the comments of a statement. A `#` begins one if the statement means the same without the rest of its line. */
+function commentsIn(statement: string): string[] {
+  const lines = statement.split('\n');
+  const meaning = parsed(statement);
+  return lines.flatMap((line, at) => {
+    const start = [...line.matchAll(/#/g)].find(({ index }) =>
+      isDeepStrictEqual(parsed(lines.with(at, line.slice(0, index)).join('\n')), meaning),
+    );
+    return start === undefined ? [] : [line.slice(start.index)];
+  });
+}
+
+function parsed(text: string): object | undefined {
   try {
-    return Object.keys(parse(text));
+    return parse(text);
   } catch {
     return undefined;
   }
