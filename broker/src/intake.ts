@@ -12,8 +12,8 @@ import { type Engine, type Moment, type PeerView, readingContexts, type Settings
 import type { Connection } from './socket/connection.js';
 
 /**
- * One commit batch takes at most {@link Intake.framesPerTurn} frames from a connection. That limit is the number of
- * running executions, clamped to the range between these two constants.
+ * One commit batch takes at most {@link Intake.framesPerTurn} frames from a connection, not counting `started` reports.
+ * That limit is the number of running executions, clamped to the range between these two constants.
  */
 const FEWEST_FRAMES = 32;
 const MOST_FRAMES = 512;

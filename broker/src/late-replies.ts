@@ -3,8 +3,8 @@
  *
  * Tay's client waits 30 s for a reply. It treats a later one as a protocol error and disconnects, which interrupts
  * everything that runs on the connection. So each waiting request gets an error before that, and its real reply is
- * dropped. This does not apply to executors' reports, nor to messages that answer no request. Clients that use the
- * protocol extension `reelhost.1` can wait, and get no such error.
+ * dropped. This does not apply to the reply `accepted` to an executor's report, nor to messages that answer no request.
+ * Clients that use the protocol extension `reelhost.1` can wait, and get no such error.
  */
 import { encodeError } from '@reelhost/protocol';
 import type { Connections } from './connections.js';
@@ -29,7 +29,7 @@ export class LateReplies {
 
   /**
    * Sends an error in place of each delayed reply of a type in {@link CHANGE_REPLIES} or {@link QUERY_REPLIES}, unless
-   * the client uses `reelhost.1` and can therefore wait. Replies to executors' reports are not replaced.
+   * the client uses `reelhost.1` and can therefore wait. The reply `accepted` to an executor's report is not replaced.
    * @returns the number of errors sent
    */
   answer(waiting: readonly Effect[]): number {

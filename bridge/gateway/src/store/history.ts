@@ -2,9 +2,9 @@
  * Lists jobs page by page, newest first. The cost of a page does not depend on the number of finished jobs: the query
  * reads a bounded range of the indexes that fit the filter best, and the rest of the filter is applied to those rows.
  *
- * The `history_*` indexes and this query sort by the expression `-seq` instead of the column `seq`. This keeps the
- * database's query planner from choosing those indexes for other statements, and from scanning the primary key to find
- * the jobs in a rare state.
+ * The `history_*` indexes, and the subqueries that read them, sort by the expression `-seq` instead of the column
+ * `seq`. This keeps the database's query planner from choosing those indexes for other statements, and from scanning
+ * the primary key to find the jobs in a rare state.
  */
 import { isTerminal, JOB_STATES, type JobState } from '../core/transitions.js';
 import type { Database } from './database.js';

@@ -1,6 +1,6 @@
 /**
  * Sends the HTTP requests of the engine client and the requests to storage buckets. It works like `fetch`, but uses the
- * proxy that the environment variables name, and can trust a private certificate authority (CA) for selected requests.
+ * environment's proxy for HTTPS, and can trust a private certificate authority (CA) for selected requests.
  * Node's `fetch` can trust an extra CA only for the whole process, and only if it is set at startup.
  */
 

@@ -64,7 +64,8 @@ export class OutageBudget {
 
   /**
    * Counts a failed try that took `tryMs`, and returns how many milliseconds to pause before the next try, which is at
-   * least `minPauseMs`. Returns undefined once the failed tries and pauses have used up {@link OUTAGE_MS}.
+   * least `minPauseMs`. Returns undefined once the failed tries and pauses have used up {@link OUTAGE_MS}. Each try
+   * counts for at most {@link MAX_COUNTED_TRY_MS}.
    */
   pauseAfter(tryMs: number, minPauseMs = 0): number | undefined {
     this.#spentMs += Math.max(0, Math.min(tryMs, MAX_COUNTED_TRY_MS));

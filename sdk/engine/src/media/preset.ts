@@ -32,13 +32,13 @@ export interface PresetResult {
   readonly durationSec: number;
 }
 
-/**
- * Runs ffmpeg, and returns its log. `argv` builds the arguments, and is called again if the work moves to another host.
- * It receives that host's ffmpeg version, if the gateway knows it.
- */
+/** The ops that a preset needs. */
 export interface PresetRunner {
   readonly ffprobe: Ffprobe;
-  /** Calls `argv` anew on each runner, with its ffmpeg version if the gateway knows it. @returns the log */
+  /**
+   * Runs ffmpeg, and returns its log. `argv` builds the arguments, and is called again if the work moves to another
+   * host. It receives that host's ffmpeg version, if the gateway knows it.
+   */
   ffmpeg(argv: (version: string | undefined) => readonly string[]): Promise<string>;
 }
 

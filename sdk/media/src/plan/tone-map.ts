@@ -28,7 +28,7 @@ const MAX_LEVEL = levelOf(MAX_NITS).toFixed(4);
 /**
  * The share of the gamut conversion matrix in the blend with the identity matrix that {@link largestChannel} applies.
  * That function works on gamma-encoded levels, whereas the conversion matrix is meant for linear light. With this
- * share, its error stays within 5 % for all colours of BT.709.
+ * share, its error stays within about 6 % for all colours of BT.709.
  */
 const MATRIX_SHARE = 0.7;
 

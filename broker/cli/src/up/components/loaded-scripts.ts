@@ -12,8 +12,8 @@ export class LoadedScripts {
   constructor(private readonly onRead: () => void) {}
 
   /**
-   * Returns the path and fingerprint of the script of each running executor, if that script has been read. The script
-   * of a newly started executor is read in the background, so that a hanging disk cannot block this call.
+   * Returns the path and fingerprint of each running executor's script, if it has been read. Built-in executors are
+   * skipped. A new process's script is read in the background, so that a hanging disk cannot block this call.
    */
   update(parts: readonly PartView[]): LoadedScript[] {
     const known = this.#scripts;

@@ -56,8 +56,8 @@ export class Notifier {
   }
 
   /**
-   * Stops watching the host, and sends the notices that are still queued, within a time limit. The ended jobs that have
-   * not been announced yet are combined into one summary notice.
+   * Stops watching the host, and sends the notices that are still queued, within a time limit. If several ended jobs
+   * have not been announced yet, they are combined into one summary notice.
    */
   async end(): Promise<void> {
     this.#feed?.close();

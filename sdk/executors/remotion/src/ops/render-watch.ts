@@ -11,6 +11,7 @@ const REPORT_MS = 250;
 
 /**
  * Runs a command. If the command is or may be a render, this also reports its progress and aborts it when it stalls.
+ * A script that may be a render is watched for stalls only after its first progress line.
  * @throws TaskError `timeout` if a render makes no progress for `stallSec`, and any error of `run.files.run`
  */
 export async function runWatched(
