@@ -18,9 +18,9 @@ const PRELOADED = await preloadFfmpeg(scope, process.env['REELHOST_FFMPEG']);
 const FFMPEG = PRELOADED.REELHOST_FFMPEG;
 /** The chunk number under which the ledger lists an encode in one piece, after the chunks were given up. */
 export const WHOLE = -1;
-export const PATIENT = { timeoutMs: 120_000 };
+export const LONG_WAIT = { timeoutMs: 120_000 };
 /** Options for `until` that poll less often, for a condition that starts a command each time. */
-export const SELDOM = { ...PATIENT, everyMs: 750 };
+export const SELDOM = { ...LONG_WAIT, everyMs: 750 };
 
 /** The last failed command's error output. A failed test shows it, because a comparison of exit codes would not. */
 let lastFailure = '';
@@ -85,7 +85,7 @@ exec '${FFMPEG}' "$@"
   }
 
   async untilStarted(chunk: number, times = 1): Promise<void> {
-    await until(() => this.starts(chunk).length >= times, PATIENT);
+    await until(() => this.starts(chunk).length >= times, LONG_WAIT);
   }
 
   /** Creates a video with numbered frames, beeps, and a keyframe each second. */
@@ -131,7 +131,7 @@ exec '${FFMPEG}' "$@"
     const pids: number[] = [up.pid, ...descendantsOf(up.pid)];
     // The exit code is ignored, because some of the processes may have ended meanwhile.
     for (const signal of ['STOP', 'KILL']) spawnSync('sh', ['-c', 'kill -s "$0" "$@"', signal, ...pids.map(String)]);
-    await until(() => pids.every((pid) => hasProcessEnded(pid, null)), PATIENT);
+    await until(() => pids.every((pid) => hasProcessEnded(pid, null)), LONG_WAIT);
   }
 
   kill(part: string): void {

@@ -162,8 +162,8 @@ export class HostProperties {
     const { name, resident } = program.plan;
     this.note(`spawn ${name}`);
     this.#idle.delete(name);
-    const twins = [...this.host.programs].filter(({ plan }) => plan.name === name);
-    this.#check(4, twins.length === 1, `${name} runs twice`);
+    const duplicates = [...this.host.programs].filter(({ plan }) => plan.name === name);
+    this.#check(4, duplicates.length === 1, `${name} runs twice`);
     if (resident !== undefined) this.#checkHolds();
   }
 

@@ -136,10 +136,10 @@ export class RandomSupervision {
     this.#requests = this.#requests.then(begin).catch(({ message }) => checks.note(message));
   }
 
-  #crash(name: string, isLasting: boolean): void {
+  #crash(name: string, isPersistent: boolean): void {
     const { checks } = this;
-    checks.note(`> crash ${name}${isLasting ? ' at each start' : ''}`);
-    if (isLasting) checks.host.broken.add(name);
+    checks.note(`> crash ${name}${isPersistent ? ' at each start' : ''}`);
+    if (isPersistent) checks.host.broken.add(name);
     if (name === 'broker') checks.troubleAt = Date.now();
     for (const { plan, pid } of checks.host.programs) if (plan.name === name) checks.host.kill(pid);
   }

@@ -37,7 +37,7 @@ const withUnknownDuration = (bytes: Buffer) => bytes.fill(0xff, bytes.indexOf('m
 const CAPTION = Buffer.from('00000106040eb500314741393403c1fffcc8e9ff80', 'hex').toString('latin1');
 const withCaption = replacing('\0\0\x01\x65', `${CAPTION}\0\0\x01\x65`);
 const hasCaptions = (file: string) => JSON.stringify(inspect(file, '-show_frames')).includes('A53');
-const keepsOrTells = (file: string, notices: string) =>
+const keepsOrNotifies = (file: string, notices: string) =>
   expect(hasCaptions(file)).toBe(!notices.includes('closed captions'));
 const says = (text: RegExp) => (_file: string, notices: string) => expect(notices).toMatch(text);
 const KEY = '00112233445566778899aabbccddeeff';
@@ -56,14 +56,14 @@ export const RECORDINGS = {
   'captions.h264': {
     make: '-i short.mp4 -c copy',
     change: withCaption,
-    web: { check: keepsOrTells },
-    archive: { notices: expect.stringMatching(/^(captions_dropped)?$/), check: keepsOrTells },
+    web: { check: keepsOrNotifies },
+    archive: { notices: expect.stringMatching(/^(captions_dropped)?$/), check: keepsOrNotifies },
     edit: { notices: 'captions_dropped' },
   },
   'captions-hlg.h264': {
     make: '-i short.mp4 -c copy -bsf:v h264_mp4toannexb,h264_metadata=transfer_characteristics=18',
     change: withCaption,
-    web: { notices: 'hdr_converted', check: keepsOrTells },
+    web: { notices: 'hdr_converted', check: keepsOrNotifies },
   },
   'captions-track.mov': {
     make: '-i in.mp4 -i c.scc -map 0:v -map 1 -c copy',

@@ -19,7 +19,7 @@ export type Message = Record<string, any>;
 type Listener = (message: Message) => void;
 
 /** What the broker needs from the simulated host. */
-export interface BrokerSurroundings {
+export interface BrokerDependencies {
   /** Returns the content of the policy file, or the reason why the broker refuses it. */
   readonly readPolicy: () => HostPolicy | string;
   readonly onPolicy: (policy: HostPolicy) => void;
@@ -35,7 +35,7 @@ export class SimulatedBroker {
   #seenAt = Date.now();
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(private readonly around: BrokerSurroundings) {}
+  constructor(private readonly around: BrokerDependencies) {}
 
   /** The pids that the broker treats as living processes. */
   get alive(): Set<number> {

@@ -26,13 +26,13 @@ import type { HostPlan } from '../src/up/plan/host-plan.js';
 import * as partCheck from '../src/up/plan/part-check.js';
 import { planParts } from '../src/up/plan/plan.js';
 import { type Message, SimulatedBroker } from './simulated-broker.js';
-import { Program, type ProgramSurroundings } from './simulated-programs.js';
+import { Program, type ProgramDependencies } from './simulated-programs.js';
 
 /** Simulated pids start above this number, which no real pid reaches. */
 const FIRST_PID = 5_000_000;
 
 /** The callbacks through which a test observes the host and supplies random numbers. */
-export interface Observer extends Pick<ProgramSurroundings, 'below' | 'onRun'> {
+export interface Observer extends Pick<ProgramDependencies, 'below' | 'onRun'> {
   /** Called when the supervisor starts a component, with a process or on standby. */
   readonly onPart: (plan: PartPlan) => void;
   readonly onSpawn: (program: Program) => void;

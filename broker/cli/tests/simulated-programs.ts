@@ -24,7 +24,7 @@ export interface Run {
 }
 
 /** What a program needs from the simulated host. */
-export interface ProgramSurroundings {
+export interface ProgramDependencies {
   readonly broker: SimulatedBroker;
   readonly readPolicy: () => HostPolicy;
   /** Whether a program with this name dies before it connects. */
@@ -34,7 +34,7 @@ export interface ProgramSurroundings {
   readonly onRun: (program: Program, run: Run) => void;
 }
 
-const LOOK_EVERY_MS = 100;
+const POLL_EVERY_MS = 100;
 
 /** The suffix of an executor's second task, which is not idempotent. */
 export const ONCE = '.once';
@@ -55,7 +55,7 @@ export class Program {
   constructor(
     readonly plan: PartPlan,
     readonly pid: number,
-    private readonly around: ProgramSurroundings,
+    private readonly around: ProgramDependencies,
     private readonly onExit: (code: number | null) => void,
   ) {
     void this.#run();
@@ -94,7 +94,7 @@ export class Program {
     const { broker } = this.around;
     const { executor, knownTasks } = this.plan;
     // An executor's socket exists only while the policy names that executor.
-    while (this.isAlive && !(broker.isUp && executor in broker.policy.executors)) await wait(LOOK_EVERY_MS);
+    while (this.isAlive && !(broker.isUp && executor in broker.policy.executors)) await wait(POLL_EVERY_MS);
     if (!this.isAlive || this.isTerminated) return;
     const runs = [...this.runs];
     const resume = runs.map(({ ids, jobId }) => ({ ...ids, job_id: jobId, state: 'running' }));
@@ -144,14 +144,14 @@ export class Program {
         isClosed ||= type === 'closed';
       });
       broker.request(client, 'watch', { job_ids: [run.awaits] });
-      while (!isSettled && !isClosed && this.runs.has(run) && !run.isUnwanted) await wait(LOOK_EVERY_MS);
+      while (!isSettled && !isClosed && this.runs.has(run) && !run.isUnwanted) await wait(POLL_EVERY_MS);
       broker.disconnect(client);
     }
   }
 
   /** Waits for a connection to the broker. Returns false if the execution has ended meanwhile. */
   async #isOnline(run: Run): Promise<boolean> {
-    while (this.runs.has(run) && this.#connection === undefined) await wait(LOOK_EVERY_MS);
+    while (this.runs.has(run) && this.#connection === undefined) await wait(POLL_EVERY_MS);
     return this.runs.has(run);
   }
 }

@@ -25,13 +25,13 @@ function take(reader: FrameReader): string[] {
 
 /** Bytes cut at any places. */
 function pieces(bytes: Buffer, cuts: readonly number[]): Buffer[] {
-  const places = [...new Set(cuts.map((cut) => cut % (bytes.length + 1)))].sort((a, b) => a - b);
+  const positions = [...new Set(cuts.map((cut) => cut % (bytes.length + 1)))].sort((a, b) => a - b);
   const result: Buffer[] = [];
   let from = 0;
-  for (const place of [...places, bytes.length]) {
+  for (const position of [...positions, bytes.length]) {
     // A copy: a socket hands out memory it may use again.
-    result.push(Buffer.from(bytes.subarray(from, place)));
-    from = place;
+    result.push(Buffer.from(bytes.subarray(from, position)));
+    from = position;
   }
   return result;
 }

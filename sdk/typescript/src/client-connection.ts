@@ -17,13 +17,13 @@ import { refusal, replyError, sendError } from './request-errors.js';
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** An option of `BrokerClient.connect` with which reelhost's own commands extend the timeout of a request. */
-export interface ReplyPatience {
+export interface ReplyWaitOptions {
   /** Called whenever a request's time has run out. Returning true extends that time by `requestTimeoutMs`. */
   readonly keepsWaiting?: ((waitedMs: number, isConnected: boolean) => boolean) | undefined;
 }
 
 /** The fields of `hello`, and how long to wait for replies. */
-export interface ConnectionOptions extends ReplyPatience {
+export interface ConnectionOptions extends ReplyWaitOptions {
   readonly socketPath: string | undefined;
   readonly connectOnce: boolean;
   readonly reconnect: boolean;

@@ -16,7 +16,7 @@ import {
   submissionJobId,
 } from '@reelhost/protocol';
 import { type EndedJobs, rawMemberOf } from '@reelhost/protocol/internal';
-import { ClientConnection, type ConnectionOwner, type ReplyPatience } from './client-connection.js';
+import { ClientConnection, type ConnectionOwner, type ReplyWaitOptions } from './client-connection.js';
 import {
   type EnqueueRequest,
   enqueueFields,
@@ -170,7 +170,7 @@ export class BrokerClient implements ConnectionOwner {
   #onEnds: ((ended: EndedJobs) => void) | undefined;
   #process: ReturnType<typeof processFields> | undefined;
 
-  private constructor(options: ClientOptions & ReplyPatience) {
+  private constructor(options: ClientOptions & ReplyWaitOptions) {
     this.#event = options.onEvent ?? stderrLog('client');
     const connection = {
       socketPath: options.socketPath,

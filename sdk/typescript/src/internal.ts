@@ -1,5 +1,5 @@
 /** Exports what only reelhost's own packages may use. The compatibility promise excludes this entry. */
 
-export type { ReplyPatience } from './client-connection.js';
+export type { ReplyWaitOptions } from './client-connection.js';
 export { RUN_SCHEDULE } from './client-requests.js';
 export { endedByStopSignal, interruptIfStopping } from './interruption.js';

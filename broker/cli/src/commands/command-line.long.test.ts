@@ -247,9 +247,9 @@ describe('pause and resume', () => {
       code: 0,
       answer: { paused: true, heard: 'not-running' },
     });
-    const wish = JSON.parse(readFileSync(join(dir, 'bridge.control.json'), 'utf8')) as Record<string, string>;
-    expect(wish).toMatchObject({ schema: 'reelhost.bridge-control/1', paused: true, note: 'my own film' });
-    expect(Date.parse(wish['until'] ?? '') - Date.parse(wish['requestedAt'] ?? '')).toBeCloseTo(7_200_000, -3);
+    const request = JSON.parse(readFileSync(join(dir, 'bridge.control.json'), 'utf8')) as Record<string, string>;
+    expect(request).toMatchObject({ schema: 'reelhost.bridge-control/1', paused: true, note: 'my own film' });
+    expect(Date.parse(request['until'] ?? '') - Date.parse(request['requestedAt'] ?? '')).toBeCloseTo(7_200_000, -3);
     expect(statSync(join(dir, 'bridge.control.json')).mode & 0o777).toBe(0o600);
     reelhost('resume', '--state-dir', dir);
     expect(JSON.parse(readFileSync(join(dir, 'bridge.control.json'), 'utf8'))).toMatchObject({ paused: false });

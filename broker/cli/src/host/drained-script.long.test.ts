@@ -27,7 +27,7 @@ const PYTHON_CLIENT = `PYTHONPATH="${repositoryRoot()}/sdk/python/src" python3 -
 import os, reelhost
 with reelhost.Client() as client:
     for name in "123": print(client.enqueue("item", {"name": name}, cwd=os.getcwd(), timeout=600).id)'`;
-const PATIENT = { timeoutMs: 120_000, everyMs: 1_000 };
+const LONG_WAIT = { timeoutMs: 120_000, everyMs: 1_000 };
 
 /** Stops the host while the first item runs, and while a job of the owner is queued behind the script's. */
 async function stopDuring(script: string, ...flags: string[]) {
@@ -35,9 +35,9 @@ async function stopDuring(script: string, ...flags: string[]) {
   onTestFinished(() => user.leave(), 90_000);
   user.write('script', script);
   const id = await user.ok('submit', 'script');
-  await until(() => existsSync(join(user.dir, 'ran')), PATIENT);
+  await until(() => existsSync(join(user.dir, 'ran')), LONG_WAIT);
   user.write('other', await user.ok('submit', 'item', 'name=other'));
-  await until(async () => (await user.ok('status', '--json')).includes('awaitedBy'), PATIENT);
+  await until(async () => (await user.ok('status', '--json')).includes('awaitedBy'), LONG_WAIT);
   const stop = `reelhost stop --wait "$@" | { read line; touch go; cat; }`;
   const { out } = await user.spawn('sh', '-c', stop, 'sh', ...flags).ended;
   const ran = readFileSync(join(user.dir, 'ran'), 'utf8').trim().split('\n');

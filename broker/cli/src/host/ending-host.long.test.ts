@@ -15,7 +15,7 @@ idempotent = true
 stop_sec = 600
 `;
 const ENCODE = '-- -f lavfi -i testsrc=s=32x32:r=1:d=1 out.mkv'.split(' ');
-const PATIENTLY = { timeoutMs: 90_000 };
+const LONG_WAIT = { timeoutMs: 90_000 };
 
 const test = base.extend<{ user: User }>({
   user: async ({ task: _ }, use) => {
@@ -45,9 +45,9 @@ Socket.prototype.write = function (data, ...rest) {
 /** Leaves a host that has stopped its ffmpeg executor, and gives a task its `stop_sec`. */
 async function drain(user: User): Promise<void> {
   await user.ok('submit', 'long');
-  await until(() => existsSync(`${user.dir}/began`), PATIENTLY);
+  await until(() => existsSync(`${user.dir}/began`), LONG_WAIT);
   await user.ok('stop');
-  await until(() => readUpStatus(`${user.dir}/home/state`)?.parts.find(isFfmpeg)?.phase === 'stopped', PATIENTLY);
+  await until(() => readUpStatus(`${user.dir}/home/state`)?.parts.find(isFfmpeg)?.phase === 'stopped', LONG_WAIT);
 }
 
 describe.runIf(requires('system-ffmpeg')).concurrent('run', () => {

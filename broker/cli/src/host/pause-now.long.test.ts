@@ -4,7 +4,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { writeHostFile } from '@reelhost/daemon/host-files';
 import { requires, until } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { ChunkHost, PATIENT } from '../../tests/chunk-host.js';
+import { ChunkHost, LONG_WAIT } from '../../tests/chunk-host.js';
 
 /** Notes its pid and that of a child in another session, then waits for a file. */
 const SCRIPT = `trap 'echo handler ran; exit' TERM
@@ -32,13 +32,13 @@ function stateOf(pid: number): string {
 
 async function start(name: string, line = `submit -- sh job.sh ${name}`) {
   const { out: id } = await host.reelhost(line);
-  await until(() => existsSync(host.path(`${name}.pids`)), PATIENT);
+  await until(() => existsSync(host.path(`${name}.pids`)), LONG_WAIT);
   const pids = readFileSync(host.path(`${name}.pids`), 'utf8')
     .trim()
     .split(' ')
     .map(Number);
   const states = () => [...new Set(pids.map(stateOf))].join();
-  const becomes = (state: string) => until(() => states() === state, PATIENT);
+  const becomes = (state: string) => until(() => states() === state, LONG_WAIT);
   return { id, states, becomes, end: () => writeFileSync(host.path(`${name}.end`), '') };
 }
 

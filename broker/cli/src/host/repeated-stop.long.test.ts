@@ -10,7 +10,7 @@ const CONFIG = `[[task]]
 name = "long"
 command = ["sh", "-c", "touch ~/began; until [ -e ~/end ]; do sleep 0.1; done"]
 `;
-const PATIENTLY = { timeoutMs: 90_000 };
+const LONG_WAIT = { timeoutMs: 90_000 };
 
 let user: User;
 let job: string;
@@ -25,7 +25,7 @@ afterEach(() => {
 
 async function startJob(): Promise<void> {
   job = await user.ok('submit', 'long');
-  await until(() => existsSync(`${user.dir}/began`), PATIENTLY);
+  await until(() => existsSync(`${user.dir}/began`), LONG_WAIT);
 }
 
 it('stops that all find the host running let its job finish', async () => {
@@ -36,7 +36,7 @@ it('stops that all find the host running let its job finish', async () => {
   process.kill(pid, 'SIGSTOP');
   const stops = [user.run('stop'), user.run('stop'), user.run('stop', '--drain')];
   const requests = (): string[] => readdirSync(`${state}/up.requests`).filter((name) => name.endsWith('.request'));
-  await until(() => requests().length === 3, PATIENTLY).finally(() => process.kill(pid, 'SIGCONT'));
+  await until(() => requests().length === 3, LONG_WAIT).finally(() => process.kill(pid, 'SIGCONT'));
   const ends = await Promise.all(stops);
   expect(ends.map(({ code }) => code)).toEqual([0, 0, 0]);
   for (const { out } of ends) expect(out).toMatch(/it finishes 1 job first|already stopping/);
@@ -84,6 +84,6 @@ it('the first command ever runs although it was queued while `up` took over', as
   await user.start('up').says('up.awaits_predecessor');
   const command = await user.ok('submit', '--', 'touch', 'ran');
   user.write('end');
-  await until(() => existsSync(`${user.dir}/ran`), PATIENTLY);
+  await until(() => existsSync(`${user.dir}/ran`), LONG_WAIT);
   expect((await user.run('wait', job, command)).code).toBe(0);
 }, 180_000);

@@ -11,7 +11,7 @@ import { afterAll, expect, test } from 'vitest';
 const build = new SharedBuild();
 afterAll(() => build.close());
 const OWNER = 4_321;
-const STRANGER = 65_534;
+const OTHER_USER = 65_534;
 
 test.runIf(requires('root'))(
   'a broker does not use a socket folder in /tmp that another user took first',
@@ -24,7 +24,7 @@ test.runIf(requires('root'))(
     const taken = join(shared, `tay-${OWNER}`);
     for (const [folder, user] of [
       [home, OWNER],
-      [taken, STRANGER],
+      [taken, OTHER_USER],
     ] as const) {
       mkdirSync(folder, { mode: 0o755 });
       chownSync(folder, user, user);

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { requires, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { ChunkHost, PATIENT, SELDOM } from '../../tests/chunk-host.js';
+import { ChunkHost, LONG_WAIT, SELDOM } from '../../tests/chunk-host.js';
 
 const withFfmpeg = it.runIf(requires('system-ffmpeg'));
 const host = new ChunkHost(
@@ -36,11 +36,11 @@ afterAll(() => host.close());
 withFfmpeg('repeats only the chunk in progress after each kill, and none after a drain', async () => {
   const id = await heldAt(1, `--exclusive ${command('out/a.mp4')}`);
   process.kill(host.starts(1)[0] as number, 'SIGKILL');
-  await until(() => total() === 3, PATIENT);
+  await until(() => total() === 3, LONG_WAIT);
   // Three interruptions end an ordinary job.
   for (let started = 4; started <= 6; started += 1) {
     host.kill('executor');
-    await until(() => total() === started, PATIENT);
+    await until(() => total() === started, LONG_WAIT);
   }
   host.holdFrom(3);
   await host.untilStarted(3);
@@ -77,7 +77,7 @@ withFfmpeg('pauses and stops between two chunks, and starts over with a changed 
 withFfmpeg('cancels the whole, and its retry falls back to one piece when a chunk loses frames', async () => {
   const id = await heldAt(1, command('out/c.mp4'));
   expect((await host.reelhost(`cancel ${id}`)).code).toBe(0);
-  await until(() => host.hidden().length === 0, PATIENT);
+  await until(() => host.hidden().length === 0, LONG_WAIT);
   expect(counts()).toEqual([1, 1, 0, 0]);
   writeFileSync(host.path('lossy'), '');
   const retried = await finish(`retry --wait --json ${id}`).finally(() => rmSync(host.path('lossy')));

@@ -1,7 +1,7 @@
 /** A shutdown reaches the processes of a chunked encode before it reaches `up`. */
 import { requires, signalExecutors, until } from '@reelhost/fixtures/harness';
 import { afterAll, expect, it } from 'vitest';
-import { ChunkHost, PATIENT } from '../../tests/chunk-host.js';
+import { ChunkHost, LONG_WAIT } from '../../tests/chunk-host.js';
 
 const host = new ChunkHost('[[executor]]\nname = "ffmpeg"\nargs = ["--concurrency", "1"]\n');
 afterAll(() => host.close());
@@ -16,10 +16,10 @@ it.runIf(requires('linux', 'system-ffmpeg'))(
     const held = (): number => host.starts(1).length + host.starts(2).length;
     // Three faults of the host end an encode.
     for (let started = 1; started <= 3; started += 1) {
-      await until(() => held() >= started, PATIENT);
+      await until(() => held() >= started, LONG_WAIT);
       signalExecutors(host.path('h/state'));
     }
-    await until(() => held() > 3, PATIENT);
+    await until(() => held() > 3, LONG_WAIT);
     host.holdFrom(3);
     expect(await host.reelhost(`wait ${id}`)).toMatchObject({ code: 0 });
     expect(host.starts(0)).toHaveLength(1);

@@ -3,7 +3,7 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { requires, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { ChunkHost, PATIENT, SELDOM } from '../../tests/chunk-host.js';
+import { ChunkHost, LONG_WAIT, SELDOM } from '../../tests/chunk-host.js';
 
 const REELHOST = fileURLToPath(new URL('../../bin/reelhost.js', import.meta.url));
 const withFfmpeg = it.runIf(requires('system-ffmpeg'));
@@ -58,9 +58,9 @@ withFfmpeg('keeps its finished chunks across a kill of the script, a kill of the
   host.kill('task script');
   // Two chunks are queued at a time, and either may get the unit first.
   const middle = () => host.starts(1).length + host.starts(2).length;
-  await until(() => middle() === 2, PATIENT);
+  await until(() => middle() === 2, LONG_WAIT);
   host.kill('executor');
-  await until(() => middle() === 3, PATIENT);
+  await until(() => middle() === 3, LONG_WAIT);
   host.holdFrom(3);
   await host.untilStarted(3);
   await host.reelhost('stop --wait');

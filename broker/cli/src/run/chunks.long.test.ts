@@ -14,7 +14,7 @@ import {
 } from 'node:fs';
 import { requires, Scope, spawnReelhost, TestFleet, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ChunkHost, PATIENT, SELDOM } from '../../tests/chunk-host.js';
+import { ChunkHost, LONG_WAIT, SELDOM } from '../../tests/chunk-host.js';
 
 const withFfmpeg = it.runIf(requires('system-ffmpeg'));
 const host = new ChunkHost();
@@ -50,7 +50,7 @@ beforeAll(async () => {
   });
   flags = `--gateway ${fleet.url} --ca-file ${host.path('g/authority.pem')}`;
   for (const { env } of [host, rigged]) env['REELHOST_TOKEN'] = fleet.token;
-}, PATIENT.timeoutMs);
+}, LONG_WAIT.timeoutMs);
 afterAll(() => scope.close().finally(() => Promise.all([host.close(), rigged.close()])));
 
 withFfmpeg('a fleet job says why it waits, and encodes nothing again after a failed or killed delivery', async () => {
@@ -139,7 +139,7 @@ withFfmpeg('a fleet job with -v error shows the time written', async () => {
     return times.size > 1;
   }, SELDOM);
   await host.reelhost(`cancel ${id}`);
-  await until(async () => (await list('files')).length === 0, PATIENT);
+  await until(async () => (await list('files')).length === 0, LONG_WAIT);
 });
 
 withFfmpeg('plans chunks for a preset only over ten minutes', async () => {
@@ -154,7 +154,7 @@ withFfmpeg('plans chunks for a preset only over ten minutes', async () => {
 withFfmpeg.each(['running', 'killed'])('a cancelled %s fleet job leaves nothing at the gateway', async (state) => {
   const { out: id } = await rigged.reelhost(`run ${flags} --org nobody --detach -- -i in.mp4 out/never.mp4`);
   const unfinished = async () => (await list('jobs')).filter(({ finishedAt }) => !finishedAt);
-  await until(async () => (await unfinished()).length === 1, PATIENT);
+  await until(async () => (await unfinished()).length === 1, LONG_WAIT);
   expect(await list('files')).toHaveLength(1);
   if (state === 'killed') {
     // The pause keeps the job from starting again.
@@ -163,7 +163,7 @@ withFfmpeg.each(['running', 'killed'])('a cancelled %s fleet job leaves nothing 
   }
   expect((await rigged.reelhost(`cancel ${id}`)).code).toBe(0);
   if (state === 'killed') await rigged.reelhost('resume');
-  await until(async () => (await list('files')).length === 0, PATIENT);
+  await until(async () => (await list('files')).length === 0, LONG_WAIT);
   expect([await unfinished(), rigged.hidden()]).toEqual([[], []]);
 });
 
@@ -187,7 +187,7 @@ withFfmpeg('a fleet job names a wrong token, CA or encoder, and leaves the token
   await gateway.kill();
   await shows('the gateway is unavailable: it has not answered since');
   expect((await host.reelhost(`cancel ${stuck}`)).code).toBe(0);
-  await until(() => host.hidden().length === 0, PATIENT);
+  await until(() => host.hidden().length === 0, LONG_WAIT);
 
   await host.reelhost('stop --wait');
   const files = readdirSync(host.path('h'), { recursive: true }).map((name) => host.path(`h/${name}`));

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ChunkHost } from '../../tests/chunk-host.js';
 
 const DISK_BYTES = 8 << 20;
-const ROOM_BYTES = 400_000;
+const SPACE_BYTES = 400_000;
 /** About 1 MB. */
 const PADDED = '-c:v libx264 -g 25 -b:v 2M -minrate 2M -maxrate 2M -bufsize 100k -nal-hrd cbr -an';
 
@@ -39,7 +39,7 @@ for (const [type, mount, build] of [
       host.makeVideo('small.mp4', 4);
       host.ffmpeg(...`-i small.mp4 ${PADDED} in.mkv`.split(' '));
       expect(await run('-i in.mkv -c copy out/v/a.m3u8')).toMatchObject({ code: 0 });
-      execFileSync('fallocate', ['-l', String(ROOM_BYTES), host.path('out/room')]);
+      execFileSync('fallocate', ['-l', String(SPACE_BYTES), host.path('out/room')]);
       const fill = spawnSync('dd', ['if=/dev/zero', `of=${filler}`, 'bs=4k']);
       expect(fill.status).toBe(1);
       rmSync(host.path('out/room'));

@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { isProcessAlive } from '@reelhost/daemon/platform';
 import { FaultyDisk, requires, Scope, spawnReelhost, TestFleet, until } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { ChunkHost, PATIENT, SELDOM } from '../../tests/chunk-host.js';
+import { ChunkHost, LONG_WAIT, SELDOM } from '../../tests/chunk-host.js';
 
 const REELHOST = join(import.meta.dirname, '../../bin/reelhost.js');
 /** More than Node has threads for file system calls. */
@@ -27,11 +27,11 @@ describe.runIf(requires('faulty-disk', 'system-ffmpeg', 'bubblewrap'))('a hung s
     symlinkSync(disk.dir, host.path('nas'));
     host.makeVideo('in.mp4', 3);
     copyFileSync(host.path('in.mp4'), join(disk.backing, 'in.mp4'));
-  }, PATIENT.timeoutMs);
+  }, LONG_WAIT.timeoutMs);
   afterEach(() => {
     disk.thaw();
     return scope.close();
-  }, PATIENT.timeoutMs);
+  }, LONG_WAIT.timeoutMs);
 
   const ok = async (line) => {
     const { code, out } = await host.reelhost(line);
@@ -53,7 +53,7 @@ describe.runIf(requires('faulty-disk', 'system-ffmpeg', 'bubblewrap'))('a hung s
   it('lets running encodes be cancelled, and removes their files when it is back', async () => {
     const ids = [];
     for (const n of MANY) ids.push(await ok(`run --detach -- ${ENDLESS} nas/${n}.avi`));
-    await until(() => onShare().filter((name) => name.endsWith('.avi')).length === MANY.length, PATIENT);
+    await until(() => onShare().filter((name) => name.endsWith('.avi')).length === MANY.length, LONG_WAIT);
     const pid = executor();
     disk.freeze();
     // This outlasts the interval of the other jobs' disk checks.
@@ -73,7 +73,7 @@ describe.runIf(requires('faulty-disk', 'system-ffmpeg', 'bubblewrap'))('a hung s
     );
     const hasBegun = () =>
       readdirSync(host.path('out'), { recursive: true }).some((name) => `${name}`.endsWith('.avi'));
-    await until(hasBegun, PATIENT);
+    await until(hasBegun, LONG_WAIT);
     const pid = executor();
     disk.freeze();
     await encodeLocally();
@@ -86,7 +86,7 @@ describe.runIf(requires('faulty-disk', 'system-ffmpeg', 'bubblewrap'))('a hung s
     const line = `run --detach -- -re -stream_loop 1 -i ${host.path('in.mp4')} -c:v mpeg4 ${host.path('out/a.avi')}`;
     const options = { cwd: disk.dir, env: host.env };
     const { stdout: id } = await promisify(execFile)(process.execPath, [REELHOST, ...line.split(' ')], options);
-    await until(() => `${readdirSync(host.path('out'), { recursive: true })}`.includes('a.avi'), PATIENT);
+    await until(() => `${readdirSync(host.path('out'), { recursive: true })}`.includes('a.avi'), LONG_WAIT);
     disk.freeze();
     await ok(`wait ${id.trim()}`);
     expect(readdirSync(host.path('out'))).toEqual(['a.avi']);
@@ -178,7 +178,7 @@ describe.runIf(requires('faulty-disk', 'system-ffmpeg', 'bubblewrap'))('a hung s
     await host.untilStarted(2);
     // The hang must begin while all steps wait, and not between two calls of the executor.
     const record = onShare().find((name) => name.endsWith('finished.jsonl'));
-    await until(() => readFileSync(join(disk.backing, record), 'utf8').includes('{"audio"'), PATIENT);
+    await until(() => readFileSync(join(disk.backing, record), 'utf8').includes('{"audio"'), LONG_WAIT);
     return id;
   }
 });

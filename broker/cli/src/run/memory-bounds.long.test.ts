@@ -4,7 +4,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, rmdirSync, writeFi
 import { join } from 'node:path';
 import { requires, requiresThat, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ChunkHost, PATIENT } from '../../tests/chunk-host.js';
+import { ChunkHost, LONG_WAIT } from '../../tests/chunk-host.js';
 
 const ROOT = '/sys/fs/cgroup';
 const IS_V2 = existsSync(join(ROOT, 'cgroup.controllers'));
@@ -47,7 +47,7 @@ describe.runIf(requires('system-ffmpeg') && requiresThat('memory-groups', groupP
   });
   afterAll(async () => {
     await host.reelhost('stop --now --wait');
-    await until(() => readFileSync(join(group, 'cgroup.procs'), 'utf8') === '', PATIENT);
+    await until(() => readFileSync(join(group, 'cgroup.procs'), 'utf8') === '', LONG_WAIT);
     rmdirSync(group);
   });
 

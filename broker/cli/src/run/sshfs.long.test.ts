@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { requires } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ChunkHost, PATIENT } from '../../tests/chunk-host.js';
+import { ChunkHost, LONG_WAIT } from '../../tests/chunk-host.js';
 
 const host = new ChunkHost();
 afterAll(() => host.close());
@@ -35,10 +35,10 @@ describe.runIf(requires('faulty-disk', 'program:sshfs', 'program:sshd', 'system-
     const options = `reconnect,ssh_command=${host.path('relay.cjs')}`;
     execFileSync('sshfs', ['-o', options, `share:${host.path('backing')}`, share], { stdio: 'ignore' });
     return () => spawnSync('umount', ['--lazy', share]);
-  }, PATIENT.timeoutMs);
+  }, LONG_WAIT.timeoutMs);
 
   it('fails an encode whose input loses its connection, and a retry is whole', {
-    timeout: PATIENT.timeoutMs,
+    timeout: LONG_WAIT.timeoutMs,
   }, async () => {
     writeFileSync(host.path('cut'), '');
     // The quiet log leaves no other evidence, whichever read the cut meets.

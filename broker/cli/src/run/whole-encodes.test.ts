@@ -2,7 +2,7 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { requires, signalExecutors, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { PATIENT } from '../../tests/chunk-host.js';
+import { LONG_WAIT } from '../../tests/chunk-host.js';
 import { FaultyEncodes } from '../../tests/faulty-encodes.js';
 
 const host = new FaultyEncodes();
@@ -25,9 +25,9 @@ beforeAll(() => {
   host.env['REELHOST_FFMPEG'] = host.path('signalled');
 });
 
-describe.runIf(requires('faulty-disk', 'system-ffmpeg'))('on a failing disk', { timeout: PATIENT.timeoutMs }, () => {
+describe.runIf(requires('faulty-disk', 'system-ffmpeg'))('on a failing disk', { timeout: LONG_WAIT.timeoutMs }, () => {
   const COPY = '-- -i disk/in.mkv -c copy';
-  beforeAll(() => host.mount(), PATIENT.timeoutMs);
+  beforeAll(() => host.mount(), LONG_WAIT.timeoutMs);
 
   it('fails at a read error and replaces nothing, unless the user allows damage', async () => {
     const fault = { call: 'read', nth: 20, lasting: true };
@@ -55,12 +55,12 @@ it.runIf(requires('linux', 'system-ffmpeg'))(
     const ids: string[] = [];
     for (const name of ['early.wav', 'late.wav']) {
       ids.push((await host.reelhost(`run --detach -- -f lavfi -i sine=d=0.1 ${name}`)).out);
-      await until(() => existsSync(host.path(`${name}.first`)), PATIENT);
+      await until(() => existsSync(host.path(`${name}.first`)), LONG_WAIT);
     }
     signalExecutors(host.path('h/state'));
     expect(await host.reelhost('wait', ...ids)).toMatchObject({ code: 0 });
     const names = ['early.wav', 'early.wav.second', 'late.wav', 'late.wav.second'];
     expect(names.map((name) => existsSync(host.path(name)))).toEqual([true, true, true, false]);
   },
-  PATIENT.timeoutMs,
+  LONG_WAIT.timeoutMs,
 );

@@ -15,7 +15,7 @@ const CONFIG = [
   task('urgent', 'ignore_pause = true\ncpu_priority = "normal"'),
   task('repeatable', 'idempotent = true\nstop_sec = 5'),
 ].join('');
-const PATIENT = { timeoutMs: 120_000 };
+const LONG_WAIT = { timeoutMs: 120_000 };
 
 let user: User;
 const read = (name: string): string =>
@@ -33,7 +33,7 @@ async function nicenessOfFfmpeg(word: string): Promise<number> {
     const { out } = await user.spawn('ps', '-Awwo', 'nice=,args=').ended;
     line = out.split('\n').find((each) => /^ *\S+ +\S*ffmpeg /.test(each) && each.includes(word));
     return line !== undefined;
-  }, PATIENT);
+  }, LONG_WAIT);
   return Number.parseInt(line ?? '', 10);
 }
 
@@ -54,7 +54,7 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
        reelhost submit --no-outputs --step other -- sh -c 'sh print $$mark' > other 2> said || echo $? >> said
        wait $same`,
     );
-    await until(() => read('same').endsWith('mark\n') && read('other').endsWith('mark\n'), PATIENT);
+    await until(() => read('same').endsWith('mark\n') && read('other').endsWith('mark\n'), LONG_WAIT);
     const [same, other] = [read('same'), read('other')];
     await user.ok('restart', COMMAND_PARTS.withUses, '--now');
     user.write('go');
@@ -100,7 +100,7 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
        reelhost submit --no-outputs --wait -- sh nested 2> ${verb}-notes
        reelhost submit --no-outputs --follow -- sh last`,
       );
-      await until(() => read(verb) !== '', PATIENT);
+      await until(() => read(verb) !== '', LONG_WAIT);
       await user.ok(verb);
       if (verb === 'pause') await user.ok('cancel', other);
       user.write(`${verb}-go`);
@@ -122,13 +122,13 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
        echo mark | reelhost submit --batch - repeatable file={} --wait || true`,
     );
     const batch = await user.ok('submit', '--no-outputs', '--', 'sh', 'batch');
-    await until(() => read('began') !== '', PATIENT);
+    await until(() => read('began') !== '', LONG_WAIT);
     await user.ok('pause');
     user.write('paused');
     const queued = await user.ok('submit', 'repeatable', 'mark');
     user.write('waiter', 'echo > waits; reelhost wait --task repeatable || true');
     const waiter = await user.ok('submit', 'urgent', 'waiter');
-    await until(() => read('waits') !== '', PATIENT);
+    await until(() => read('waits') !== '', LONG_WAIT);
     expect(await user.ok('pause', '--wait')).toContain('2 scripts will wait for queued jobs');
     expect(await user.ok('stop', '--wait')).toMatch(/^reelhost is stopping\nit interrupts 2 scripts .*\n.* retry /);
     const states = [];
@@ -146,7 +146,7 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
       `set +e; echo > absent; until test -e stopping; do sleep 0.1; done
        reelhost submit --wait acme.absent.v1; true`,
     );
-    await until(() => read('absent') !== '', PATIENT);
+    await until(() => read('absent') !== '', LONG_WAIT);
     const { err } = await user.spawn('sh', '-c', 'reelhost stop --drain --wait | { read line; touch stopping; cat; }')
       .ended;
     expect(err).toContain(`to resume, run: reelhost retry ${id.slice(0, 8)}`);
@@ -175,7 +175,7 @@ describe.runIf(requires('system-ffmpeg'))('within a script', { timeout: 240_000 
 
   it('a stop does not promise to finish a job that an interrupted script cancels', async () => {
     const id = await queue('repeatable', "reelhost submit --no-outputs --wait -- sh -c 'echo > long; sleep 600'");
-    await until(() => read('long') !== '', PATIENT);
+    await until(() => read('long') !== '', LONG_WAIT);
     expect((await user.ok('stop', '--wait')).split('\n').slice(0, 3)).toEqual([
       'reelhost is stopping',
       expect.stringMatching(/^1 job may run .* start over/),

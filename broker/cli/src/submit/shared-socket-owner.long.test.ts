@@ -19,7 +19,7 @@ import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { eventually } from '../../tests/owner.js';
 
 vi.setConfig({ testTimeout: 240_000 });
-const [OWNER, STRANGER] = [4_331, 4_332];
+const [OWNER, OTHER_USER] = [4_331, 4_332];
 const SHARED = '[broker]\nargs = ["--socket-mode", "0660"]\n';
 const build = new SharedBuild();
 afterAll(() => build.close());
@@ -137,7 +137,7 @@ command = ["false"]
 `,
   );
   host.serve(OWNER, 'whoami');
-  host.serve(STRANGER, 'theirs');
+  host.serve(OTHER_USER, 'theirs');
   expect(await host.chain('whoami')).toMatchObject(trusted('whoami'));
   expect(await host.chain('whoami', 'show')).toMatchObject(trusted('whoami'));
   expect(await host.chain('theirs')).toMatchObject(UNTRUSTED);
@@ -152,12 +152,12 @@ command = ["false"]
     });
     return eventually(async () => (await host.ask(asUser(uid), { type: 'result', job_id })).result.stdout.trim());
   };
-  expect([await maskOf(OWNER), await maskOf(STRANGER)]).toEqual(['0022', '0077']);
+  expect([await maskOf(OWNER), await maskOf(OTHER_USER)]).toEqual(['0022', '0077']);
 
   const { out: gate } = await host.cli('submit', 'gate');
   await host.cli('submit', '--wait', '--after', gate, '--', 'true');
   const retry = { type: 'retry', job_id: gate };
-  expect(await host.ask(asUser(STRANGER), retry)).toMatchObject({ error: { reason: 'owner_only' } });
+  expect(await host.ask(asUser(OTHER_USER), retry)).toMatchObject({ error: { reason: 'owner_only' } });
   expect(await host.ask(asUser(OWNER), retry)).toMatchObject({ type: 'retried' });
   expect(await host.doctor()).toMatchObject({ state: 'pass' });
 });
@@ -170,7 +170,7 @@ test.runIf(canRun)(
     expect(await host.chain('wrapped')).toMatchObject(trusted('wrapped'));
     chmodSync(host.socket, 0o660);
     host.serve(OWNER, 'early');
-    expect([await host.isOwner(asUser(OWNER)), await host.isOwner(asUser(STRANGER))]).toEqual([true, false]);
+    expect([await host.isOwner(asUser(OWNER)), await host.isOwner(asUser(OTHER_USER))]).toEqual([true, false]);
     expect(await host.chain('early')).toMatchObject(trusted('early'));
   },
 );
@@ -181,8 +181,8 @@ test.runIf(canRun && requires('mount'))(
     const configOf = (old) => SHARED + executorBlock('own', old('serve', 'own'));
     const host = await startHost(configOf, [...WITHOUT_PERL, ...asUser(OWNER)]);
     expect(await host.chain('own')).toMatchObject(trusted('own'));
-    const onTwin = [...asUser(OWNER), 'env', `TAY_SOCKET_PATH=${host.socket}.me`];
-    expect([await host.isOwner(asUser(OWNER)), await host.isOwner(onTwin)]).toEqual([false, true]);
+    const onOwnerSocket = [...asUser(OWNER), 'env', `TAY_SOCKET_PATH=${host.socket}.me`];
+    expect([await host.isOwner(asUser(OWNER)), await host.isOwner(onOwnerSocket)]).toEqual([false, true]);
     // The owner's CLI of 0.3.0 orders an encode like this, and enqueues it on the shared socket.
     const id = 'a'.repeat(32);
     const order = 'mkdir -pm700 home/state/orders; echo \'{"schema":"reelhost.run/1"}\' >"home/state/orders/$0.json"';
@@ -198,17 +198,17 @@ test.runIf(canRun && requires('mount'))(
 );
 
 /** Changes the user where the configuration does not show it. */
-const AS_STRANGER = ['sh', '-c', 'exec $SWITCH "$@"', 'sh'];
-const SWITCH = `env = { SWITCH = "${asUser(STRANGER).join(' ')}" }\n`;
+const AS_OTHER_USER = ['sh', '-c', 'exec $SWITCH "$@"', 'sh'];
+const SWITCH = `env = { SWITCH = "${asUser(OTHER_USER).join(' ')}" }\n`;
 
 test.runIf(canRun)("an executor or a task's program that changes its user still connects, as that user", async () => {
   const request = JSON.stringify({ type: 'enqueue', task: 'nobody-serves', args: {}, options: {} });
   const configOf = (old) => `${SHARED}
 ${executorBlock('own', old('serve', 'own'))}
-${executorBlock('other', [...AS_STRANGER, ...old('serve', 'other')])}${SWITCH}
+${executorBlock('other', [...AS_OTHER_USER, ...old('serve', 'other')])}${SWITCH}
 [[task]]
 name = "nested"
-command = ${JSON.stringify([...asUser(STRANGER), 'sh', '-c', 'exec "$@" "$REQUEST"', 'sh', ...old('ask')])}
+command = ${JSON.stringify([...asUser(OTHER_USER), 'sh', '-c', 'exec "$@" "$REQUEST"', 'sh', ...old('ask')])}
 env = { REQUEST = '${request}' }
 `;
   const host = await startHost(configOf, asUser(0), 0);
@@ -219,7 +219,7 @@ env = { REQUEST = '${request}' }
 
 test.runIf(canRun && requires('mount'))('without Perl, private_socket = false admits another user', async () => {
   const configOf = (old) =>
-    `${SHARED}${executorBlock('other', [...AS_STRANGER, ...old('serve', 'other')])}${SWITCH}private_socket = false\n`;
+    `${SHARED}${executorBlock('other', [...AS_OTHER_USER, ...old('serve', 'other')])}${SWITCH}private_socket = false\n`;
   const host = await startHost(configOf, [...WITHOUT_PERL, ...asUser(0)], 0);
   expect(await host.chain('other')).toMatchObject(UNTRUSTED);
 });
@@ -227,7 +227,7 @@ test.runIf(canRun && requires('mount'))('without Perl, private_socket = false ad
 test.runIf(canRun && requires('bubblewrap'))('an unmapped user is not an owner who has the overflow id', async () => {
   const asNobody = [...asUser(OWNER), 'unshare', '--user', '--map-user=65534', '--map-group=65534'];
   const host = await startHost(() => SHARED, asNobody);
-  expect(await host.isOwner(asUser(STRANGER))).toBe(false);
+  expect(await host.isOwner(asUser(OTHER_USER))).toBe(false);
   expect(await host.doctor()).toMatchObject({ state: 'warn', message: expect.stringContaining('user namespace') });
 });
 
@@ -239,7 +239,7 @@ test.runIf(canRun)("another user cannot send the owner's files to a gateway", as
     const request = { type: 'enqueue', task: 'ocr', args: { file: 'config.toml' }, options: {} };
     return (await host.cli('wait', (await host.ask(asUser(uid), request)).job_id)).err;
   };
-  expect(await failureOf(STRANGER)).toContain('owner_only');
+  expect(await failureOf(OTHER_USER)).toContain('owner_only');
   expect(await failureOf(OWNER)).toContain('token_missing');
 });
 
@@ -249,25 +249,25 @@ test.runIf(canRun && requires('system-ffmpeg'))("another user cannot repeat the 
   const host = await startHost(
     () => `${SHARED}[[executor]]\nname = "ffmpeg"\n[[task]]\nname = "gate"\ncommand = ["false"]\n`,
   );
-  const asStranger = (request) => host.ask(asUser(STRANGER), request);
-  const retry = (job_id) => asStranger({ type: 'retry', job_id });
+  const asOtherUser = (request) => host.ask(asUser(OTHER_USER), request);
+  const retry = (job_id) => asOtherUser({ type: 'retry', job_id });
   const enqueue = async (user, task) => (await host.ask(user, { type: 'enqueue', task, args: {}, options: {} })).job_id;
   const encode = async (...flags) =>
     (await host.cli('run', '--detach', ...flags, '--', '-y', '-f', 'lavfi', '-i', 'sine=d=0.1', 'out.wav')).out;
   const output = join(host.dir, 'out.wav');
 
   await host.cli('pause');
-  const [cancelled, cancelledByStranger] = [await encode(), await encode()];
+  const [cancelled, cancelledByOtherUser] = [await encode(), await encode()];
   const gate = await enqueue(asUser(OWNER), 'gate');
   const dependent = await encode('--after', gate);
-  const [ofTask, theirs] = [await enqueue(asUser(OWNER), 'gate'), await enqueue(asUser(STRANGER), 'reelhost.run.v1')];
+  const [ofTask, theirs] = [await enqueue(asUser(OWNER), 'gate'), await enqueue(asUser(OTHER_USER), 'reelhost.run.v1')];
   await host.cli('cancel', cancelled, gate, ofTask);
-  for (const job_id of [cancelledByStranger, theirs]) await asStranger({ type: 'cancel', job_id });
+  for (const job_id of [cancelledByOtherUser, theirs]) await asOtherUser({ type: 'cancel', job_id });
   writeFileSync(output, 'newer');
   chownSync(output, OWNER, OWNER);
   await host.cli('resume');
 
-  for (const id of [cancelled, cancelledByStranger]) expect(await retry(id)).toMatchObject(REFUSED);
+  for (const id of [cancelled, cancelledByOtherUser]) expect(await retry(id)).toMatchObject(REFUSED);
   expect(await retry(gate)).toMatchObject({
     error: { reason: 'owner_only', message: expect.stringContaining(dependent) },
   });
@@ -281,7 +281,7 @@ test.runIf(canRun && requires('system-ffmpeg'))("another user cannot reuse a for
   const host = await startHost(
     () => '[broker]\nargs = ["--socket-mode", "0660", "--retain-jobs", "0"]\n[[executor]]\nname = "ffmpeg"\n',
   );
-  const asStranger = (request) => host.ask(asUser(STRANGER), request);
+  const asOtherUser = (request) => host.ask(asUser(OTHER_USER), request);
   await host.cli('pause');
   const { out: id } = await host.cli('run', '--detach', '--', '-y', '-f', 'lavfi', '-i', 'sine=d=0.1', 'out.wav');
   await host.cli('cancel', id);
@@ -294,7 +294,7 @@ test.runIf(canRun && requires('system-ffmpeg'))("another user cannot reuse a for
   await host.cli('resume');
 
   const request = { type: 'enqueue', task: 'reelhost.run.v1', args: {}, options: { id } };
-  const reply = await asStranger(request);
+  const reply = await asOtherUser(request);
   await host.cli('wait', id);
   expect(readFileSync(output, 'latin1').slice(0, 5)).toBe('newer');
   expect(reply).toMatchObject({ error: { code: 'invalid_enqueue', message: expect.stringContaining('owner') } });
@@ -303,14 +303,14 @@ test.runIf(canRun && requires('system-ffmpeg'))("another user cannot reuse a for
 
 test.runIf(canRun)("another user cannot replace, rename or run the owner's scheduled command", async () => {
   const host = await startHost(() => `${SHARED}[[task]]\nname = "note"\ncommand = ["true"]\n`);
-  const asStranger = (request) => host.ask(asUser(STRANGER), request);
+  const asOtherUser = (request) => host.ask(asUser(OTHER_USER), request);
   const cron = `0 0 1 ${((new Date().getMonth() + 6) % 12) + 1} *`;
   const add = (name, ...words) =>
     host.cli('schedules', 'add', '--name', name, '--cron', cron, '--timezone', 'UTC', ...words);
-  const viewOf = async (schedule_id) => (await asStranger({ type: 'schedule_status', schedule_id })).schedule;
+  const viewOf = async (schedule_id) => (await asOtherUser({ type: 'schedule_status', schedule_id })).schedule;
   const jobOfRun = async (name) => {
     const { id } = JSON.parse((await host.cli('schedules', 'run', name, '--wait', '--json')).out);
-    return (await asStranger({ type: 'inspect', what: 'job', id })).data;
+    return (await asOtherUser({ type: 'inspect', what: 'job', id })).data;
   };
   await add('backup', '--', 'true');
   const before = await viewOf('backup');
@@ -319,18 +319,18 @@ test.runIf(canRun)("another user cannot replace, rename or run the owner's sched
   const other = { ...equal, task: 'note', args: {} };
 
   for (const request of [other, { ...other, keep_times: true }, { ...equal, options: { ...options, name: 'theirs' } }])
-    expect(await asStranger(request)).toMatchObject({ error: { code: 'invalid_schedule' } });
+    expect(await asOtherUser(request)).toMatchObject({ error: { code: 'invalid_schedule' } });
   for (const request of [equal, { ...equal, options: { ...options, name: undefined } }])
-    expect(await asStranger(request)).toMatchObject({ type: 'scheduled' });
-  expect(await asStranger({ type: 'run_schedule', schedule_id: 'backup' })).toMatchObject(REFUSED);
+    expect(await asOtherUser(request)).toMatchObject({ type: 'scheduled' });
+  expect(await asOtherUser({ type: 'run_schedule', schedule_id: 'backup' })).toMatchObject(REFUSED);
   expect(await viewOf('backup')).toEqual(before);
   const job = await jobOfRun('backup');
   expect([job.state, job.name, job.submitter, job.foreign]).toEqual(['completed', 'backup', 'schedule', undefined]);
 
   // The owner can replace any schedule, and anybody can replace one without an order.
   expect(await add('backup', 'note')).toMatchObject({ code: 0 });
-  expect(await asStranger({ ...other, args: { by: 'stranger' } })).toMatchObject({ type: 'scheduled' });
-  expect(await asStranger({ type: 'run_schedule', schedule_id: 'backup' })).toMatchObject(REFUSED);
+  expect(await asOtherUser({ ...other, args: { by: 'stranger' } })).toMatchObject({ type: 'scheduled' });
+  expect(await asOtherUser({ type: 'run_schedule', schedule_id: 'backup' })).toMatchObject(REFUSED);
   expect(await jobOfRun('backup')).toMatchObject({ state: 'completed', foreign: 'submitted' });
   expect(await add('backup', '--', 'true')).toMatchObject({ code: 0 });
 });

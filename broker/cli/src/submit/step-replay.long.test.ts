@@ -96,14 +96,14 @@ it.runIf(requires('python'))(
   "fails a script of an SDK's handler that exits before its step, but not one that has stopped the step",
   async () => {
     const running = Object.entries(HANDLERS).map(async ([task, [program, ...args]]) => {
-      const judge = async (script) => {
+      const validate = async (script) => {
         user.write(`${task}.sh`, script);
         const { state, error } = await end(await user.ok('submit', task));
         return error?.type ?? state;
       };
       const executor = user.spawn(program, ...args);
       try {
-        return [await judge(forgetful(`${task}.begun`)), await judge(stoppingLate(`${task}.stopped`))];
+        return [await validate(forgetful(`${task}.begun`)), await validate(stoppingLate(`${task}.stopped`))];
       } finally {
         executor.child.kill();
       }

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { User } from '../../tests/user.js';
 
 const MIB = 1_048_576;
-const PATIENT = { timeout: 60_000 };
+const LONG_WAIT = { timeout: 60_000 };
 const CONFIG = `[broker]
 args = ["--limit", "host_reserve_bytes=8MiB"]
 [resources]
@@ -83,7 +83,7 @@ describe.runIf(requires('mount'))('on a small disk', { timeout: 180_000 }, () =>
     const { code, err } = await user.run('submit', '--wait', 'script', 'script');
     expect([code, err], read('log')).toEqual([1, expect.stringContaining('step_unfinished')]);
     // The broker needs a few seconds to find that the disk has room again.
-    await expect.poll(async () => (await user.run('submit', '--wait', 'script', 'empty')).code, PATIENT).toBe(0);
+    await expect.poll(async () => (await user.run('submit', '--wait', 'script', 'empty')).code, LONG_WAIT).toBe(0);
   });
 
   it('a script fails if the destination of its step takes only a part', async () => {
@@ -120,9 +120,9 @@ describe.runIf(requires('mount'))('on a small disk', { timeout: 180_000 }, () =>
     user.write('flood', 'head -c 100000000 /dev/zero; touch flooded; sleep 600');
     user.write('script', 'reelhost submit --no-outputs --step flood -- sh flood > /dev/null');
     const id = await user.ok('submit', 'script', 'script');
-    await expect.poll(() => existsSync(join(user.dir, 'flooded')), PATIENT).toBe(true);
+    await expect.poll(() => existsSync(join(user.dir, 'flooded')), LONG_WAIT).toBe(true);
     expect(usedMib()).toBeGreaterThan(30);
     await user.ok('cancel', id);
-    await expect.poll(usedMib, PATIENT).toBeLessThan(20);
+    await expect.poll(usedMib, LONG_WAIT).toBeLessThan(20);
   });
 });

@@ -15,20 +15,20 @@ async function stallCreation(owner: ContainerOwner, isLate: boolean) {
   const path = join(owner.dir, 'engine');
   let create: (() => Promise<unknown>) | undefined;
   let created: Promise<unknown> | undefined;
-  let hasLooked = false;
+  let hasChecked = false;
   function createOnce(): Promise<unknown> {
     created ??= create();
     return created;
   }
   const server = createServer(async (near) => {
     near.on('error', () => undefined);
-    if (hasLooked) await createOnce();
+    if (hasChecked) await createOnce();
     const far = connect(ENGINE.replace('unix://', '')).on('error', () => undefined);
     const held: Buffer[] = [];
     far.pipe(near);
     near.on('close', () => (held.length === 0 ? far.destroy() : undefined));
     near.on('data', (chunk) => {
-      hasLooked ||= create !== undefined && chunk.includes('/containers/json');
+      hasChecked ||= create !== undefined && chunk.includes('/containers/json');
       if (held.length === 0 && (create !== undefined || !chunk.includes('/containers/create'))) return far.write(chunk);
       held.push(chunk);
       far.unpipe(near);

@@ -75,7 +75,7 @@ export function feedOf(words: readonly string[], flags: FeedFlags): Feed {
 
 function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
   const template = templateOf(words, flags.preset);
-  const ending = longestEnding(template);
+  const suffix = longestSuffix(template);
   const preset = presetOrder(flags);
   const damage = preset === undefined && flags.allowDamaged === true && { allowDamaged: true };
   const tokenFile = flags.gateway === undefined ? undefined : process.env[TOKEN_FILE_VARIABLE];
@@ -89,7 +89,7 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
     mayEdit: async () => false,
     open: (signal) => openHost({ ...flags, signal, isWatch: true }, printNotice),
     async submit(client, { id, file: { path, mark, name }, out, outName, results, needsBackup, inherited }) {
-      const argv = fillIn(template, path, join(out, dirname(outName), fitStem(basename(outName), ending)));
+      const argv = fillIn(template, path, join(out, dirname(outName), fitStem(basename(outName), suffix)));
       const found = { path, mark, results, needsBackup, inherited, outFolder: out };
       const command = { argv, cwd: out, found, preset, ...damage, ...distribution };
       return submit(client, command, id, await jobOptions(client, { ...flags, name: nameIfSupported(client, name) }));
@@ -107,11 +107,11 @@ function templateOf(words: readonly string[], preset: string | undefined): reado
 }
 
 /** The longest suffix that the command appends to `{out}` within one file name. */
-function longestEnding(template: readonly string[]): string {
-  const endings = template.flatMap((word) => word.split('{out}').slice(1)).map((rest) => rest.split('/')[0] ?? '');
+function longestSuffix(template: readonly string[]): string {
+  const suffixes = template.flatMap((word) => word.split('{out}').slice(1)).map((rest) => rest.split('/')[0] ?? '');
   // A pattern such as `%d` grows when it is filled in.
-  const filled = endings.map((ending) => ending.replace(/%\d{0,2}d/g, '0'.repeat(10)));
-  return filled.reduce((longest, ending) => (bytesOf(ending) > bytesOf(longest) ? ending : longest), '');
+  const filled = suffixes.map((suffix) => suffix.replace(/%\d{0,2}d/g, '0'.repeat(10)));
+  return filled.reduce((longest, suffix) => (bytesOf(suffix) > bytesOf(longest) ? suffix : longest), '');
 }
 
 function taskFeed(task: string, flags: FeedFlags): Feed {

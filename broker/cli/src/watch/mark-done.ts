@@ -102,13 +102,13 @@ function planOf(setup: Setup, isDryRun: boolean): Plan {
 /** Includes the files of the other tasks with this output folder, because they compete for the same names. */
 function claimOutNames({ setup, records: { outNames }, results }: Plan, all: readonly Plan[]): void {
   if (outNames === undefined) return;
-  const rivals = all.filter((plan) => plan.setup.feed.overwrites && plan.setup.out === setup.out);
-  const files = rivals.flatMap((plan) => plan.files);
+  const competitors = all.filter((plan) => plan.setup.feed.overwrites && plan.setup.out === setup.out);
+  const files = competitors.flatMap((plan) => plan.files);
   outNames.refresh();
   // A file that one watch excludes may be marked for another, or have its `{out}` from an earlier job.
   const marked = new Set(files.map(({ path }) => path));
   const isUnnamed = (path: string): boolean => !marked.has(path) && outNames.outOf(path) === undefined;
-  const excluded = rivals.flatMap((plan) => plan.excluded.filter((name) => isUnnamed(join(setup.folder, name))));
+  const excluded = competitors.flatMap((plan) => plan.excluded.filter((name) => isUnnamed(join(setup.folder, name))));
   reserveForExcluded(excluded, outNames, results);
   claimForMarks(files, outNames, results);
 }

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { isMet, MAX_AVOIDED, MAX_FAILURES, newRecord, nextPlace } from './next-place.js';
 
 const SEEDS = 400;
-const MOST_MOVES = Object.values(MAX_FAILURES).reduce((sum, limit) => sum + limit);
+const MAX_MOVES = Object.values(MAX_FAILURES).reduce((sum, limit) => sum + limit);
 const opFailed = (code, retryable = false) => ({ type: 'opFailed', op: 'task.t', code, retryable, isTheTask: true });
 /** What a host of each kind does with a job. A good one finishes it. */
 const HOSTS = {
@@ -60,7 +60,7 @@ function attempt(
     }
     if (tries === 0) runnerId = allowed(avoided)[random(allowed(avoided).length)];
     tries += 1;
-    if (runs.push(runnerId) > 4 * MOST_MOVES + 4) throw new Error('the work does not end');
+    if (runs.push(runnerId) > 4 * MAX_MOVES + 4) throw new Error('the work does not end');
     event = HOSTS[kindOf(runnerId)];
     if (event === undefined) return { end: 'done', runs, record };
   }

@@ -22,13 +22,13 @@ it('after a change of runner no file of the first encode stays, and the playlist
       jobId: () => job,
       list: async () =>
         ['a.m3u8', 'b.ts', ...(job === 'first' ? ['c.ts', 'd.ts'] : [])].map((path) => ({ path, bytes: 1 })),
-      remove: async (place) => void arrived.delete(place),
-      publish: async (path, place) => {
+      remove: async (target) => void arrived.delete(target),
+      publish: async (path, target) => {
         if (path === 'd.ts') {
           job = 'second';
           throw new Error('the second encode has no such file');
         }
-        arrived.set(place, job);
+        arrived.set(target, job);
         return { bytes: 1, sha256: '' };
       },
     },

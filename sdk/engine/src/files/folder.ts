@@ -19,13 +19,13 @@ export interface FolderOptions {
 }
 
 /** A local path or a key of the store. */
-export type Place = string | { readonly key: string };
+export type PathOrKey = string | { readonly key: string };
 
 /** What publishing needs of a session. */
 export interface FolderSource {
   list(): Promise<readonly SessionFile[]>;
-  publish(path: string, to: Place, contentType: string): Promise<Digest>;
-  remove(place: Place): Promise<void>;
+  publish(path: string, to: PathOrKey, contentType: string): Promise<Digest>;
+  remove(target: PathOrKey): Promise<void>;
   /** The id of the current job, which changes when another runner takes over. */
   jobId(): string | undefined;
 }
@@ -68,15 +68,15 @@ export async function listPages(ask: (after: string) => Promise<Json>): Promise<
  * Publishes playlists after the segments that they name. Files of two encodes may not fit together, so if the runner
  * changes, the files that have arrived are removed and publishing starts over.
  */
-export async function publishAll(source: FolderSource, to: Place): Promise<PublishedFile[]> {
-  const placeOf = (path: string): Place =>
+export async function publishAll(source: FolderSource, to: PathOrKey): Promise<PublishedFile[]> {
+  const targetOf = (path: string): PathOrKey =>
     typeof to === 'string' ? join(to, path) : { key: posix.join(to.key, path) };
   for (;;) {
     const jobId = source.jobId();
     const published: PublishedFile[] = [];
     const publish = async ({ path }: SessionFile): Promise<void> => {
       const type = CONTENT_TYPES[posix.extname(path).toLowerCase()] ?? 'application/octet-stream';
-      published.push({ path, ...(await source.publish(path, placeOf(path), type)) });
+      published.push({ path, ...(await source.publish(path, targetOf(path), type)) });
     };
     const hasMoved = (): boolean => (source.jobId() ?? jobId) !== jobId;
     for (const batch of batchesOf(await source.list())) {
@@ -85,7 +85,7 @@ export async function publishAll(source: FolderSource, to: Place): Promise<Publi
       for (const result of results) if (result.status === 'rejected') throw result.reason;
     }
     if (!hasMoved()) return published.sort((a, b) => (a.path < b.path ? -1 : 1));
-    for (const { path } of published) await source.remove(placeOf(path));
+    for (const { path } of published) await source.remove(targetOf(path));
   }
 }
 

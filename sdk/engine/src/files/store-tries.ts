@@ -97,8 +97,8 @@ export class StoreTries {
     const usualMs = pauseAfterTries(this.#away.tries);
     this.#away.tries += 1;
     const header = status === TUNNEL_DOWN ? null : headers.get('retry-after');
-    const askedMs = parseRetryAfter(header ?? undefined, Date.now()) ?? 0;
-    const minPauseMs = Math.max(usualMs ?? 0, Math.min(askedMs, MAX_RETRY_AFTER_MS));
+    const requestedMs = parseRetryAfter(header ?? undefined, Date.now()) ?? 0;
+    const minPauseMs = Math.max(usualMs ?? 0, Math.min(requestedMs, MAX_RETRY_AFTER_MS));
     return this.#away.budget.pauseAfter(tryMs, minPauseMs) ?? (usualMs === undefined ? undefined : minPauseMs);
   }
 }

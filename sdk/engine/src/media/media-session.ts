@@ -12,7 +12,7 @@ import {
   type FolderOptions,
   type FolderSource,
   listPages,
-  type Place,
+  type PathOrKey,
   type PublishedFile,
   publishAll,
   type SessionFile,
@@ -142,12 +142,12 @@ export class MediaSession extends TransferSession {
    * Publishes the files of a folder, such as an HLS stream, into a local folder or below a key of the store. Each arrives
    * whole, and playlists arrive last. @throws what `list` and `publish` throw
    */
-  publishFolder(folder: string, to: Place, { filter = () => true }: FolderOptions = {}): Promise<PublishedFile[]> {
+  publishFolder(folder: string, to: PathOrKey, { filter = () => true }: FolderOptions = {}): Promise<PublishedFile[]> {
     const source: FolderSource = {
       list: async () => (await this.list(folder)).filter(({ path }) => filter(path)),
-      publish: (path, place, contentType) => this.publish(posix.join(folder, path), place, { contentType }),
-      remove: (place) =>
-        typeof place === 'string' ? rm(place, { force: true }) : this.places.store.remove([place.key]),
+      publish: (path, target, contentType) => this.publish(posix.join(folder, path), target, { contentType }),
+      remove: (target) =>
+        typeof target === 'string' ? rm(target, { force: true }) : this.places.store.remove([target.key]),
       jobId: () => this.log.inheritedFrom ?? this.placement.open?.jobId,
     };
     return publishAll(source, to);

@@ -8,7 +8,7 @@ import { BrokerClient } from '@reelhost/sdk';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
 const scope = new Scope();
-const PATIENT = { timeout: 60_000 };
+const LONG_WAIT = { timeout: 60_000 };
 let home: BrokerHome;
 let client: BrokerClient;
 let tasks = 0;
@@ -48,7 +48,7 @@ test("runs in the submitter's directory, and reports output and failures", async
     details: { exitCode: 1, stderr: said },
   });
   await expect
-    .poll(() => executor.events, PATIENT)
+    .poll(() => executor.events, LONG_WAIT)
     .toContainEqual(expect.objectContaining({ event: 'job.log', jobId: failed.jobId, msg: said }));
 
   const option = await submit({ file: '--version' }, { retries: 3 });
@@ -79,7 +79,7 @@ test('names a declared output that is missing, and refuses one that the command 
   const { executor, outcome } = await serve(['touch', './{name}'], '--outputs=["{name}", "{name}.txt"]');
   expect((await outcome({ name: '-a' })).result.exitCode).toBe(0);
   const warnings = () => executor.events.filter(({ event }) => event === 'job.log').map(({ msg }) => msg);
-  await expect.poll(warnings, PATIENT).toEqual([expect.stringContaining('/-a.txt cannot be flushed (ENOENT)')]);
+  await expect.poll(warnings, LONG_WAIT).toEqual([expect.stringContaining('/-a.txt cannot be flushed (ENOENT)')]);
   for (const outputs of ['["{other}"]', '[1]', '[', 'a.txt']) {
     const refused = (await serve(['touch', '{name}'], `--outputs=${outputs}`)).executor;
     expect((await refused.exited).code).toBe(2);
@@ -130,7 +130,7 @@ async function startTree(...flags) {
   const served = await serve(TREE, ...flags);
   const job = await served.submit();
   const file = join(served.cwd, 'pids');
-  await expect.poll(() => existsSync(file), PATIENT).toBe(true);
+  await expect.poll(() => existsSync(file), LONG_WAIT).toBe(true);
   const pids = readFileSync(file, 'utf8').split(' ').map(Number);
   return { ...served, job, alive: () => pids.filter((pid) => processTable().get(pid)?.isAlive) };
 }
@@ -153,7 +153,7 @@ test.each(['SIGKILL', 'SIGTERM'])(
   async (signal) => {
     const { job, alive, executor } = await startTree();
     executor.signal(signal);
-    await expect.poll(alive, PATIENT).toEqual([]);
+    await expect.poll(alive, LONG_WAIT).toEqual([]);
     expect((await job.outcome).error.type).toBe('executor_lost');
   },
 );

@@ -2,7 +2,7 @@
 export { ENGINE_PHRASES } from './core/engine-phrases.js';
 export { runExecutor } from './executor-shell.js';
 export { type KeptSource, keepSource, startKeptThread } from './kept-code.js';
-export { wasKilledForRoom } from './process/resource-errors.js';
+export { wasKilledForHostMemory } from './process/resource-errors.js';
 export { ScriptPool } from './process/script-pool.js';
 export { familyOf, INSTALLERS, sandboxAdvice } from './sandbox/advice.js';
 export * from './sandbox/bubblewrap.js';

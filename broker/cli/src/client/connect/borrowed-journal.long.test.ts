@@ -21,7 +21,7 @@ command = ["sh", "-c", "echo >> ~/runs; touch ~/began; until [ -e ~/end ]; do sl
 name = "once"
 command = ["sh", "-c", "echo >> ~/runs; touch ~/began; until [ -e ~/end ]; do sleep 0.1; done"]
 `;
-const PATIENTLY = { timeoutMs: 90_000 };
+const LONG_WAIT = { timeoutMs: 90_000 };
 
 let user: User;
 let places: { stateDir: string; socket: string };
@@ -40,7 +40,7 @@ async function interruptedJob(times: number, task = 'again'): Promise<string> {
   for (let run = 0; run < times; run += 1) {
     await user.start('up').says('broker.ready');
     id ??= await user.ok('submit', task);
-    await until(() => existsSync(`${user.dir}/began`), PATIENTLY);
+    await until(() => existsSync(`${user.dir}/began`), LONG_WAIT);
     rmSync(`${user.dir}/began`);
     const up = readUpStatus(places.stateDir);
     const processes = [up, ...up.parts].filter(({ pid }) => pid !== null);
@@ -48,7 +48,7 @@ async function interruptedJob(times: number, task = 'again'): Promise<string> {
     const pids = new Set(processes.map(({ pid }) => pid));
     orphans = [...processTable()].filter(([, { parent }]) => pids.has(parent)).map(([pid]) => pid);
     for (const signal of ['SIGSTOP', 'SIGKILL']) for (const pid of pids) process.kill(pid, signal);
-    await until(() => processes.every(({ pid, mark }) => processMark(pid) !== mark), PATIENTLY);
+    await until(() => processes.every(({ pid, mark }) => processMark(pid) !== mark), LONG_WAIT);
   }
   return id;
 }
@@ -78,7 +78,7 @@ it('an interrupted job that may not run again has failed, and can be retried', a
   expect(await user.run('wait', id)).toMatchObject({ code: 1, err: expect.stringContaining('executor_lost') });
   user.write('end');
   // A retry is refused while the executor's guard runs, which lasts until init has reaped the killed program.
-  await until(() => orphans.every((pid) => processMark(pid) === null), PATIENTLY);
+  await until(() => orphans.every((pid) => processMark(pid) === null), LONG_WAIT);
   await user.ok('retry', '--failed', '--wait');
   expect(readFileSync(`${user.dir}/runs`, 'utf8')).toBe('\n'.repeat(2));
 }, 180_000);

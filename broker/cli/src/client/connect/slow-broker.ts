@@ -6,7 +6,7 @@
  */
 import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import type { BrokerClient, ClientOptions } from '@reelhost/sdk';
-import type { ReplyPatience } from '@reelhost/sdk/internal';
+import type { ReplyWaitOptions } from '@reelhost/sdk/internal';
 import type { HostPaths } from '../../config/paths.js';
 import { connect } from './connection.js';
 import { isUpRunning, NOTE_AFTER_MS, noteBrokerError, noteBrokerWait, type WaitLimit } from './next-broker.js';
@@ -39,7 +39,7 @@ export function connectToSlowBroker(
     Math.min(withinMs, Math.max(minMs, waitedMs + Math.ceil(waitLimit?.leftMs() ?? withinMs)));
   const connectTimeoutMs = limitMs(0, least?.connectTimeoutMs);
   const notify = (): void => noteBrokerWait(LATE, note);
-  const settings: ClientOptions & ReplyPatience = {
+  const settings: ClientOptions & ReplyWaitOptions = {
     ...options,
     connectOnce: true,
     connectTimeoutMs,

@@ -16,7 +16,7 @@ import { askUp } from './requests.js';
 /** How long to wait for an executor to retry by itself, if it cannot be asked to retry. */
 const OWN_RETRY_MS = 10_000;
 /** How long to wait for a requested retry. An attempt starts ffmpeg several times, which is slow on a busy host. */
-const ASKED_RETRY_MS = 60_000;
+const REQUESTED_RETRY_MS = 60_000;
 /** The prefix of `software` for the built-in executors, and for an owner's executor that uses `serveSessions`. */
 const SOFTWARE_PREFIX = 'reelhost-executor-';
 const BUILT_IN = /^reelhost-executor-(?:benchmark|command|ffmpeg|fleet|offers|remotion|transfers)\//;
@@ -37,7 +37,7 @@ export async function confirmFfmpegFault(
   client: BrokerClient,
   stateDir: string,
   since: number,
-  retryMs: number = ASKED_RETRY_MS,
+  retryMs: number = REQUESTED_RETRY_MS,
 ): Promise<FfmpegFault | undefined> {
   let until: number | undefined;
   for (;;) {

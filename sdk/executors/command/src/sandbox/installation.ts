@@ -37,18 +37,18 @@ export async function installationOf(program: string, path: string, home: string
     const route = await find(name, path);
     if (route === undefined) continue;
     routes.push(route);
-    const places = [...route.links.map((link) => link.path), route.real];
-    needs.push(...places);
+    const paths = [...route.links.map((link) => link.path), route.real];
+    needs.push(...paths);
     const script = await scriptIn(route.real);
-    packaging ??= packagingOf(places, script);
+    packaging ??= packagingOf(paths, script);
     for (const interpreter of interpretersOf(script)) programs.add(interpreter);
     const fileKind = name !== program ? 'interpreter' : script === '' ? 'binary' : 'script';
-    for (const place of places) {
-      const folder = dirname(place);
+    for (const filePath of paths) {
+      const folder = dirname(filePath);
       if (basename(folder) !== 'bin') continue;
       const prefix = dirname(folder);
-      const kind = place === route.real ? fileKind : 'link';
-      const parts = await partsOf(prefix, { name: basename(place), kind }, home);
+      const kind = filePath === route.real ? fileKind : 'link';
+      const parts = await partsOf(prefix, { name: basename(filePath), kind }, home);
       routes.push(...parts);
       const isVenv = parts.some(({ real }) => real === `${prefix}/pyvenv.cfg`);
       if (isVenv) needs.push(prefix);
@@ -92,9 +92,9 @@ async function scriptIn(file: string): Promise<string> {
   }
 }
 
-function packagingOf(places: readonly string[], script: string): string | undefined {
+function packagingOf(paths: readonly string[], script: string): string | undefined {
   return Object.entries(PACKAGES).find(
-    ([, signs]) => places.some((place) => signs.path.test(place)) || signs.script.test(script),
+    ([, signs]) => paths.some((path) => signs.path.test(path)) || signs.script.test(script),
   )?.[0];
 }
 

@@ -7,7 +7,7 @@
  * second rule keeps a small, long-running program from blocking the job.
  */
 import { TaskError } from '@reelhost/sdk';
-import { wasKilledForRoom } from '@reelhost/session-ops/internal';
+import { wasKilledForHostMemory } from '@reelhost/session-ops/internal';
 import type { OpRun } from '@reelhost/session-ops/ops/op';
 import { type ProgramEnd, type ProgramRequest, runProgram } from '@reelhost/session-ops/process/program';
 import type { MemoryCompetitor } from '@reelhost/session-ops/process/resource-watch';
@@ -81,7 +81,9 @@ export function runUnderContention(
       othersBytes = program?.end(durationMs);
     },
   }).catch((error: unknown) => {
-    throw othersBytes !== undefined && wasKilledForRoom(error) ? new MemoryContentionError(error, othersBytes) : error;
+    throw othersBytes !== undefined && wasKilledForHostMemory(error)
+      ? new MemoryContentionError(error, othersBytes)
+      : error;
   });
 }
 

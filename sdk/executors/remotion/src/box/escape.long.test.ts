@@ -6,7 +6,7 @@ import type { Workspace } from './box.js';
 import { type BoxKit, describeWithEngine, openBoxKit, refusalOf, sh, thingsOf } from './box.test-kit.js';
 
 const GIB = 1024 ** 3;
-const MIN_LOOKS = 10;
+const MIN_SCANS = 10;
 
 describeWithEngine('a project that uses up', () => {
   let kit: BoxKit;
@@ -44,14 +44,14 @@ describeWithEngine('a project that uses up', () => {
     const ended = refusalOf(sh(workspace, script, { timeoutSec, onStdout() {}, onStderr() {} })).finally(() => {
       isOver = true;
     });
-    let looks = 0;
+    let scans = 0;
     while (!isOver) {
       expect(await neighbour.look('package.json')).toMatchObject({ exists: true });
-      looks += 1;
-      if (looks > MIN_LOOKS) await sleep(100);
+      scans += 1;
+      if (scans > MIN_SCANS) await sleep(100);
     }
     expect(await ended).toMatch(end);
-    expect(looks).toBeGreaterThan(MIN_LOOKS);
+    expect(scans).toBeGreaterThan(MIN_SCANS);
     expect(await sh(neighbour, 'exit 7')).toMatchObject({ exitCode: 7 });
     expect(process.memoryUsage().rss - memoryBefore).toBeLessThan(0.2 * GIB);
     expect(await thingsOf(session, 'command')).toEqual([]);

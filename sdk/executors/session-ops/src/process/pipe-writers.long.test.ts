@@ -9,7 +9,7 @@ import { markerSequence, ownerMarker } from './marker.js';
 import { livingMembers, processTable } from './process-tree.js';
 import { WorkHold } from './work-hold.js';
 
-const PATIENT = { timeout: 60_000 };
+const LONG_WAIT = { timeout: 60_000 };
 const CLOSED = { ...OPEN_GATE, isOpen: false, holdsRunning: true };
 /** Far more than a pipe holds, so the writer blocks in the middle. */
 const BYTES = 3_000_000;
@@ -56,7 +56,7 @@ async function start(python: string, script = PIPELINE) {
     return output;
   };
   scope.defer('the job', abort);
-  await expect.poll(() => existsSync(join(cwd, 'pid')), PATIENT).toBe(true);
+  await expect.poll(() => existsSync(join(cwd, 'pid')), LONG_WAIT).toBe(true);
   const pid = Number(readFileSync(join(cwd, 'pid'), 'utf8'));
   const touch = (name: string) => writeFileSync(join(cwd, name), '');
   return {
@@ -67,11 +67,11 @@ async function start(python: string, script = PIPELINE) {
     touch,
     isStopped: () => processTable().get(pid).isStopped,
     unstopped: () => livingMembers(job.tree).filter((each) => !processTable().get(each)?.isStopped),
-    blocked: () => expect.poll(() => readFileSync(`/proc/${pid}/wchan`, 'utf8'), PATIENT).toContain('pipe_write'),
+    blocked: () => expect.poll(() => readFileSync(`/proc/${pid}/wchan`, 'utf8'), LONG_WAIT).toContain('pipe_write'),
     async suspend() {
       stages.length = 0;
       hold.apply(CLOSED);
-      await expect.poll(() => stages, PATIENT).toContain('paused');
+      await expect.poll(() => stages, LONG_WAIT).toContain('paused');
     },
     finish() {
       hold.apply(OPEN_GATE);
@@ -111,7 +111,7 @@ print(count)`;
     const suspended = job.suspend();
     expect([job.stages, job.isStopped()]).toEqual([['pausing'], false]);
     await suspended;
-    await expect.poll(job.unstopped, PATIENT).toEqual([]);
+    await expect.poll(job.unstopped, LONG_WAIT).toEqual([]);
   });
 
   test.each([
@@ -125,7 +125,7 @@ print(count)`;
     await job.suspend();
     expect(job.isStopped()).toBe(false);
     job.touch('wake');
-    await expect.poll(job.unstopped, PATIENT).toEqual([]);
+    await expect.poll(job.unstopped, LONG_WAIT).toEqual([]);
   });
 
   test('is not stopped if a resume or a cancel comes while it is given time to block', async () => {
@@ -149,6 +149,6 @@ print(count)`;
     const job = await start("print('line'); ready(); until('go')", script);
     job.hold.apply(CLOSED);
     expect(job.stages).toEqual(['paused']);
-    await expect.poll(job.unstopped, PATIENT).toEqual([]);
+    await expect.poll(job.unstopped, LONG_WAIT).toEqual([]);
   });
 });

@@ -42,7 +42,7 @@ export function killedError(name: string): TaskError {
 }
 
 /** Whether the program was killed while within its own memory limit, so that it may succeed beside fewer programs. */
-export function wasKilledForRoom(error: unknown): error is TaskError {
+export function wasKilledForHostMemory(error: unknown): error is TaskError {
   return error instanceof TaskError && error.code === 'memory_limit' && error.details?.['reason'] !== 'own_bound';
 }
 

@@ -17,7 +17,7 @@ import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 const build = new SharedBuild();
 afterAll(() => build.close());
-const STRANGER = 65534;
+const OTHER_USER = 65534;
 const VICTIM = 4242;
 const isRoot = process.getuid?.() === 0;
 let shared: string;
@@ -84,7 +84,7 @@ describe('the private folder of an executor', () => {
       for (const folder of [bait, taken, dead]) {
         mkdirSync(folder, { mode: 0o777 });
         chmodSync(folder, 0o777);
-        chownSync(folder, STRANGER, STRANGER);
+        chownSync(folder, OTHER_USER, OTHER_USER);
         writeFileSync(join(folder, 'file'), 'x');
       }
       const opened = openAsVictim();

@@ -178,9 +178,9 @@ export async function refusal(url: URL, response: IncomingMessage, clock: Transf
  * is back.
  */
 function requestedPause({ statusCode = 0, headers }: IncomingMessage, clock: TransferClock): number | undefined {
-  const askedMs = parseRetryAfter(headers['retry-after'], clock.now());
+  const requestedMs = parseRetryAfter(headers['retry-after'], clock.now());
   const isFromProxy = isStoreAway(statusCode) && statusCode !== 503;
-  return isFromProxy && (askedMs ?? 0) > MAX_RETRY_AFTER_MS ? undefined : askedMs;
+  return isFromProxy && (requestedMs ?? 0) > MAX_RETRY_AFTER_MS ? undefined : requestedMs;
 }
 
 /** Reads the beginning of a response body that is not the object. If there is more, the connection is closed. */

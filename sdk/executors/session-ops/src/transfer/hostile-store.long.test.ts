@@ -119,10 +119,10 @@ it('one-byte chunks neither block other work nor take much memory', async () => 
   const uses: number[] = [];
   // The HTTP parser pushes each chunk. A spy would keep them all.
   let inThisTurn = 0;
-  let mostInOneTurn = 0;
+  let maxInOneTurn = 0;
   IncomingMessage.prototype.push = function (...chunk) {
     if (inThisTurn === 0) setImmediate(() => (inThisTurn = 0));
-    mostInOneTurn = Math.max(mostInOneTurn, ++inThisTurn);
+    maxInOneTurn = Math.max(maxInOneTurn, ++inThisTurn);
     return Readable.prototype.push.apply(this, chunk);
   };
   onTestFinished(() => void Reflect.deleteProperty(IncomingMessage.prototype, 'push'));
@@ -130,8 +130,8 @@ it('one-byte chunks neither block other work nor take much memory', async () => 
   expect(await failure(ways.GET(abort.signal))).toMatchObject({ code: 'aborted' });
   clearInterval(measure);
   // A read of 64 KiB has 10,923 of them.
-  expect(mostInOneTurn).toBeGreaterThan(0);
-  expect(mostInOneTurn).toBeLessThan(40_000);
+  expect(maxInOneTurn).toBeGreaterThan(0);
+  expect(maxInOneTurn).toBeLessThan(40_000);
   expect(Math.max(...uses) - before).toBeLessThan(50 << 20);
 });
 

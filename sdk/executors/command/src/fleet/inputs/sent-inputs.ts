@@ -117,7 +117,7 @@ function startNoteOf(found: FoundInputs): string {
 }
 
 function listOf({ args, folders, files }: FoundInputs, packs: readonly Pack[]): InputList {
-  const places = new Map(
+  const positions = new Map(
     packs.flatMap(({ versions, offsets }, pack) =>
       versions.map((version, at) => [version, { pack, offset: offsets[at] ?? 0 }] as const),
     ),
@@ -125,7 +125,7 @@ function listOf({ args, folders, files }: FoundInputs, packs: readonly Pack[]): 
   const listed = files.map((file) => ({
     path: file.path,
     bytes: Number(file.stats.size),
-    ...(places.get(versionOf(file)) ?? { pack: 0, offset: 0 }),
+    ...(positions.get(versionOf(file)) ?? { pack: 0, offset: 0 }),
     mtimeMs: Math.min(Math.max(0, Number(file.stats.mtimeMs)), MAX_MTIME_MS),
     executable: (file.stats.mode & 0o111n) !== 0n,
   }));

@@ -18,7 +18,7 @@ import { requires, SharedBuild } from '@reelhost/fixtures/harness';
 import { expect, onTestFinished, test } from 'vitest';
 import { eventually } from '../../tests/owner.js';
 
-const [OWNER, STRANGER] = [4_321, 4_322];
+const [OWNER, OTHER_USER] = [4_321, 4_322];
 const TASK = 'reelhost.command.v1';
 const SECRET = 'canary-of-the-owner';
 
@@ -78,7 +78,7 @@ test.runIf(requires('root'))(
       });
     const owner = (...args) => as(OWNER, [build.reelhost, ...args], { SECRET });
     const send = async (mode, awaited, request) =>
-      JSON.parse((await as(STRANGER, ['-e', PEER, socket, mode, awaited, JSON.stringify(request)])).out);
+      JSON.parse((await as(OTHER_USER, ['-e', PEER, socket, mode, awaited, JSON.stringify(request)])).out);
     const ask = (request) => send('client', '"r1"', request);
     const endOf = (id) =>
       eventually(async () => {
@@ -127,7 +127,7 @@ test.runIf(requires('root'))(
     await ask({ type: 'schedule', task: TASK, args: forged, every_ms: 3_600_000, options: {} });
     const [fired] = (await ask({ type: 'inspect', what: 'jobs', limit: 1 })).data;
     expect(await endOf(fired.id)).toBe('no_order');
-    expect((await as(STRANGER, [build.reelhost, 'submit', '--', 'touch', 'forged'])).code).not.toBe(0);
+    expect((await as(OTHER_USER, [build.reelhost, 'submit', '--', 'touch', 'forged'])).code).not.toBe(0);
 
     // While the host's executor is busy, the stranger's gets an ordinary job, but not the older command.
     const busy = (await owner('submit', '--', 'sleep', '600')).out;
