@@ -67,7 +67,7 @@ export async function serveLocked(
   const { spaceReserveBytes, hostReserveBytes } = options.settings;
   const cache = new SourceCacheFolder(stateDirectory);
   const reserve = new SpaceReserve(join(stateDirectory, 'space-reserve'), spaceReserveBytes, RESERVE_MARGIN_BYTES, () =>
-    cache.giveWay(Math.max(hostReserveBytes, spaceReserveBytes + RESERVE_MARGIN_BYTES)),
+    cache.evictForSpace(Math.max(hostReserveBytes, spaceReserveBytes + RESERVE_MARGIN_BYTES)),
   );
   const opened = await openWithSpace(stateDirectory, options, reserve, log, Promise.race([stopRequested, parentGone]));
   if (opened === null) return 0;

@@ -182,7 +182,7 @@ export class SourceCacheFolder {
    * that would not fit anyway.
    * @returns the bytes evicted that the file system does not report as free yet; XFS and Btrfs take a moment
    */
-  giveWay(reserveBytes: number, comingBytes = 0): number {
+  evictForSpace(reserveBytes: number, comingBytes = 0): number {
     this.#isExhausted = false;
     const disk = this.#disk();
     if (disk === undefined || disk.freeBytes >= reserveBytes + disk.headroomBytes + comingBytes) return 0;
@@ -204,16 +204,18 @@ export class SourceCacheFolder {
     return this.#laggingBytes;
   }
 
-  /** Whether the last {@link giveWay} needed more space than it could evict. */
+  /** Whether the last {@link evictForSpace} needed more space than it could evict. */
   get isExhausted(): boolean {
     return this.#isExhausted;
   }
 
-  /** Like {@link giveWay}, but resolves only when the file system reports the space, or nothing is left to evict. */
+  /**
+   * Like {@link evictForSpace}, but resolves only when the file system reports the space, or nothing is left to evict.
+   */
   async makeRoom(reserveBytes: number, comingBytes: number): Promise<void> {
     const isShort = (): boolean => (this.#disk()?.freeBytes ?? Number.POSITIVE_INFINITY) < reserveBytes + comingBytes;
     // Repeat the eviction, because an entry frees nothing while a session has a reflink of it.
-    while (this.giveWay(reserveBytes, comingBytes) > 0 && isShort()) await this.#settling;
+    while (this.evictForSpace(reserveBytes, comingBytes) > 0 && isShort()) await this.#settling;
   }
 
   /** Removes everything. Running jobs go on. @returns what was there @throws the error of the file system */

@@ -11,7 +11,7 @@ afterEach(async () => {
   await scope.close();
 });
 
-// The reserve decides what `giveWay` sees, whatever the real disk has free.
+// The reserve decides what `evictForSpace` sees, whatever the real disk has free.
 test.each([
   ['soon if a write has crossed the mark between two reads', -(2 ** 50), -1, 11],
   ['soon if space was freed between two reads', 2 ** 50, 1, 11],
@@ -19,10 +19,10 @@ test.each([
 ])('the cache checks the disk %s', async (_, reserveBytes, slackBytes, checks) => {
   const { folder, options } = (await openCacheKit(scope, await scope.tempDir('state'))).cache;
   mkdirSync(folder.path, { recursive: true });
-  folder.giveWay(2 ** 50); // An earlier shortage must not count.
-  const giveWay = vi.spyOn(folder, 'giveWay');
+  folder.evictForSpace(2 ** 50); // An earlier shortage must not count.
+  const evictForSpace = vi.spyOn(folder, 'evictForSpace');
   vi.spyOn(folder, 'slackBytes').mockReturnValue(slackBytes);
   vi.useFakeTimers();
   await new SourceCache(folder, { ...options, reserveBytes }).evictDuring(() => vi.advanceTimersByTimeAsync(100));
-  expect(giveWay).toHaveBeenCalledTimes(checks);
+  expect(evictForSpace).toHaveBeenCalledTimes(checks);
 });

@@ -165,7 +165,7 @@ it('a pinned entry does not count as free space, and its pin outlives eviction a
   expect([await kit.folder.bytesOnDiskOf(a.dir), kit.folder.bytesOnStateDisk()]).toEqual([0, 0]);
   await op(b.dir, 'close');
   expect(await kit.folder.bytesOnDiskOf(a.dir)).toBeCloseTo(B.length, -5);
-  kit.folder.giveWay(2 ** 60);
+  kit.folder.evictForSpace(2 ** 60);
   expect([kit.folder.usage().objects, kit.folder.freeableBytes()]).toEqual([1, 0]);
   for (const evict of [() => kit.folder.trim(0), () => kit.folder.empty()]) {
     const { path } = await pin();

@@ -87,7 +87,7 @@ export class SourceCache {
   async evictDuring<T>(work: () => Promise<T>): Promise<T> {
     let timer: NodeJS.Timeout | undefined;
     const poll = (): void => {
-      const laggingBytes = this.folder.giveWay(this.options.reserveBytes);
+      const laggingBytes = this.folder.evictForSpace(this.options.reserveBytes);
       const slackBytes = this.folder.slackBytes(this.options.reserveBytes);
       // Count the cache as exhausted only if both the eviction and the read after it show a shortage, because free
       // space may have changed in between.
