@@ -1,6 +1,6 @@
 /**
- * Locates the file behind the command `reelhost`, so that it can be started as a child. This module is beside main.ts,
- * because the bundle resolves paths from there.
+ * Locates the script of the `reelhost` command, so that it can be started as a child process. This module must stay
+ * beside main.ts, because in the bundle `import.meta.url` points into that folder.
  */
 import { fileURLToPath } from 'node:url';
 

@@ -35,7 +35,9 @@ export class CommandMaker {
       .option('--state-dir <dir>', 'the state directory (REELHOST_STATE_DIR)');
   }
 
-  /** The value of `--color` or `--no-color`. Without a flag, the terminal decides. */
+  /**
+   * True for `--color` and false for `--no-color`. Undefined without a flag, so that colour depends on the terminal.
+   */
   get color(): boolean | undefined {
     return this.program.getOptionValueSource('color') === 'cli' ? (this.program.opts()['color'] as boolean) : undefined;
   }

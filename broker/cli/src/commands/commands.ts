@@ -42,7 +42,10 @@ function subcommand(parent: Command | undefined, name: string | undefined): Comm
   return parent?.commands.find((command) => command.name() === name);
 }
 
-/** Inserts the `--` that `reelhost run ffmpeg -i …` lacks, because the options after the word ffmpeg are not ours. */
+/**
+ * Turns `reelhost run ffmpeg -i …` into `reelhost run -- ffmpeg -i …`, so that Commander does not parse ffmpeg's
+ * options.
+ */
 function withSeparator(argv: string[]): string[] {
   const at = argv[0] === 'run' && !argv.includes('--') ? argv.indexOf('ffmpeg') : -1;
   return at < 0 ? argv : argv.toSpliced(at, 0, '--');
@@ -62,8 +65,8 @@ async function declare(
     .exitOverride()
     .configureOutput({ writeErr });
   const maker = new CommandMaker(program, end);
-  // Monitors poll `status` and `jobs`, so declare only that command. Without this and the GROUPS of bundle.mjs,
-  // `status` takes a fifth longer.
+  // For `status` and `jobs`, which monitors poll, declare only the requested command so that it starts faster. Without
+  // this and the `GROUPS` in .config/bundle.mjs, `status` takes a fifth longer.
   if (name === 'status') declareStatus(maker);
   else if (name === 'jobs') declareJobs(maker);
   else (await import('./all-commands.js')).declareAllCommands(maker);

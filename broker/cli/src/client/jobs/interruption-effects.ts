@@ -12,8 +12,8 @@ export const OWNER_STOPPED_REASON = 'owner_stopped';
 export const PAUSE_TOO_LONG_REASON = 'pause_too_long';
 
 /**
- * The reasons for closing a session that fail its workflow run, each with its cause in words. A stop by the owner has
- * null, because it needs no explanation.
+ * If a session is closed for one of these reasons, its ReelBolt workflow run fails. Each reason maps to the cause that
+ * users see. A stop by the owner maps to null, because it needs no explanation.
  */
 export const FAILED_RUNS: ReadonlyMap<string, string | null> = new Map([
   [OWNER_STOPPED_REASON, null],
@@ -45,14 +45,17 @@ export const EARLY_ENDINGS: ReadonlyMap<string, string> = new Map([
 /** The warning for an interrupted Remotion session, which ReelBolt replays only if another host is available then. */
 export const NEEDS_ANOTHER_MACHINE = 'workflow run fails unless another machine takes it';
 
-/** The notice for a bridge up to 0.4.0, which reports every interrupted job as handed back and omits `isReplayed`. */
+/**
+ * The notice to print if the bridge is 0.4.0 or older. Such a bridge omits `isReplayed` and reports every interrupted
+ * job as handed back, even one whose workflow run fails.
+ */
 export const OLDER_BRIDGE =
   'the bridge is older than this command: at ReelBolt, an analysis or a compile fails its run instead';
 
 export type PauseLimits = Required<Pick<BridgeJob, 'resumeBy' | 'finishBy'>> &
   Pick<BridgeJob, 'continuesAt' | 'isReplayed'>;
 
-/** Returns the jobs that survive `pause --now` for a limited time, with the earliest deadline for resuming first. */
+/** Returns the jobs that stay on this host during `pause --now` and have a deadline for resuming, earliest first. */
 export function withPauseLimits<Job extends Partial<PauseLimits>>(jobs: readonly Job[]): (Job & PauseLimits)[] {
   return jobs
     .filter((job): job is Job & PauseLimits => job.resumeBy !== undefined && job.finishBy !== undefined)
@@ -65,8 +68,9 @@ export function withSuspendLimits<Job extends Partial<PauseLimits>>(jobs: readon
 }
 
 /**
- * Lists the jobs that this pause puts at risk. Any pause keeps ReelBolt's engine from rebuilding a Remotion session
- * here.
+ * Returns the jobs that have a deadline because of the current pause. An analysis or a compile has one only if the
+ * pause suspends it. A Remotion session has one during any pause, because ReelBolt cannot rebuild an expired session on
+ * a paused host.
  */
 export function limitedBy(gate: WorkGate, jobs: readonly BridgeJob[]): (BridgeJob & PauseLimits)[] {
   return gate.isOpen ? [] : withPauseLimits(jobs).filter(({ isReplayed }) => isReplayed === true || isPausedNow(gate));
@@ -104,7 +108,7 @@ export function endedNow(remote: readonly BridgeJob[]): {
   return { handedBack: idsOf(true), failedRuns: idsOf(false) };
 }
 
-/** Describes the consequences for workflow runs if the bridge ends at once. */
+/** Returns warnings about the workflow runs that fail if the bridge stops without draining. */
 export function failedRunLines(remote: readonly BridgeJob[]): string[] {
   const runs = endedNow(remote).failedRuns.length;
   const sessions = remotionSessions(remote);
@@ -114,7 +118,7 @@ export function failedRunLines(remote: readonly BridgeJob[]): string[] {
   ];
 }
 
-/** Describes the consequences of ending the bridge while the host keeps running. */
+/** Returns warnings about the workflow runs that may fail if the bridge drains and then exits. */
 export function drainRiskLines(remote: readonly BridgeJob[], isSuspended: boolean): string[] {
   const runs = endedNow(remote).failedRuns.length;
   const hasSession = remotionSessions(remote) > 0;

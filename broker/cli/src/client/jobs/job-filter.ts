@@ -34,16 +34,16 @@ export interface FilterFlags extends Partial<Readonly<Record<JobState, boolean>>
 export interface JobFilter {
   /** The task names as the user typed them. */
   readonly tasks?: readonly string[] | undefined;
-  /** An unknown task is a warning, not an error. */
+  /** If true, an unknown name in `tasks` prints a warning instead of throwing. */
   readonly onlyWarns?: boolean | undefined;
-  /** Task keys, in place of `tasks`. */
+  /** The tasks by their exact names at the broker. Used only if `tasks` is not set. */
   readonly keys?: readonly string[] | undefined;
   /** Text that the job's name must contain. */
   readonly find?: string | undefined;
   readonly states?: readonly JobState[] | undefined;
   /**
-   * The earliest time, in Unix milliseconds. It applies to a job's submission, but to the end of a finished job if
-   * `states` is set.
+   * Excludes jobs that were submitted before this time, in Unix milliseconds. If `states` is set, a finished job is
+   * compared by the time of its end instead.
    */
   readonly since?: number | undefined;
 }
@@ -69,7 +69,7 @@ export const LISTS: Readonly<Record<JobState, readonly string[]>> = {
 const STATES = Object.keys(LISTS) as JobState[];
 export const UNFINISHED: readonly JobState[] = ['waiting', 'running'];
 
-/** The submitters that are reelhost's own commands. */
+/** The values of a job's `submitter` that mean one of reelhost's own commands, not the bridge or another program. */
 export const OWN_SUBMITTERS: readonly string[] = ['cli', 'watch', 'schedule'];
 
 export function filterOf(flags: FilterFlags): JobFilter {
@@ -83,8 +83,9 @@ export function filterOf(flags: FilterFlags): JobFilter {
 }
 
 /**
- * Returns the filter of a command that acts on jobs in the states `taken`, or undefined if it was given ids.
- * @throws CommandError usage for both ids and filters, for neither, and for a state outside `taken`
+ * Returns the filter that the flags describe, or undefined if the user gave ids instead. `taken` lists the job states
+ * that the command can act on.
+ * @throws CommandError usage if there are both ids and a filter, or neither, or if a state is not in `taken`
  */
 export function actionFilter(
   ids: readonly string[],
@@ -167,8 +168,8 @@ async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean,
       const listed = timely.filter((job) => wholeOf(job) === undefined);
       missing -= keep(listed.filter((job) => job.session_id === undefined).map((job) => entryOf([job])));
       missing -= keep(await readSessions(listed));
-      // Stop at a job from before `since` only in a list of finished jobs, because the other lists have a different
-      // order.
+      // Stop at a job from before `since` only in a list of finished jobs, where all further jobs have ended even
+      // earlier. The lists of unfinished jobs have a different order.
       if (missing <= 0 || (timely.length < page.length && page[0]?.completed_at !== null)) break;
     }
   }
@@ -184,7 +185,7 @@ async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean,
   return [...found.values()];
 }
 
-/** Reads the sessions of these jobs, each only once. */
+/** Returns a function that reads the sessions of the given jobs, skipping any session that it has already read. */
 function sessionReader(client: Broker): (jobs: readonly Pick<JobView, 'session_id'>[]) => Promise<JobEntry[]> {
   const seen = new Set<string>();
   return (jobs) => {

@@ -33,7 +33,8 @@ export async function findJob(client: BrokerClient, id: string): Promise<JobEntr
   let found = await findEntries(client, id);
   const plain = withoutDashes(id);
   if (found.length === 0 && plain !== id && plain.length >= 4) found = await findEntries(client, plain);
-  // Search for the job that pulls a benchmark's image, because the broker knows no other job until the pull has ended.
+  // The id may be that of a Bencher job whose image is still being pulled. The broker then knows only the job that
+  // pulls the image, so search for that job's id.
   if (found.length === 0 && plain.length >= TIMED_ID_SHOWN)
     found = (await findEntries(client, pullIdOf(plain))).filter(({ from }) => from === 'bencher');
   const [job] = found;
@@ -43,7 +44,10 @@ export async function findJob(client: BrokerClient, id: string): Promise<JobEntr
   throw new CommandError(ExitCode.usage, `several job ids start with ${id}; give more characters:\n  ${ids}`);
 }
 
-/** Finds each job once, in the given order. A word may list several ids, as `"$(reelhost submit --jsonl …)"` does. */
+/**
+ * Finds the jobs with these ids, in the given order and without duplicates. One argument may hold several ids, as
+ * `"$(reelhost submit --jsonl …)"` does.
+ */
 export async function findJobs(client: BrokerClient, words: readonly string[]): Promise<JobEntry[]> {
   const found = await inBatches(splitIds(words), (id) => findJob(client, id));
   return [...new Map(found.map((job) => [job.id, job])).values()];

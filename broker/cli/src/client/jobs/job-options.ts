@@ -78,7 +78,8 @@ export function timeoutOf(client: BrokerClient, timeout: number | undefined): nu
   const maxMs = client.terms.maxTimeoutMs ?? MAX_JOB_TIMEOUT_MS;
   if (timeout === undefined) return maxMs;
   const wanted = Math.min(timeout, MAX_JOB_TIMEOUT_MS_EXTENSION);
-  // A broker before 0.3.0 does not report its limit, which its owner may have raised.
+  // Let a broker before 0.3.0 check a finite timeout itself, because it does not report its limit, and its owner may
+  // have raised that limit.
   if (wanted <= maxMs || (isEarlierRelease(client) && Number.isFinite(timeout))) return wanted;
   const limit = formatDuration(maxMs);
   if (isEarlierRelease(client)) throw olderHostError(`a --timeout of more than ${limit}`, ExitCode.usage);

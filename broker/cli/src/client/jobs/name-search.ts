@@ -5,7 +5,10 @@ import type { Broker } from '../connect/connection.js';
 import type { JobEntry } from './history.js';
 import { listedName } from './job-names.js';
 
-/** Returns a test of whether a job's name in `jobs` contains `text`. Without a text, every job passes. */
+/**
+ * Returns a test of whether a job's name, as `reelhost jobs` lists it, contains `text`. Without `text`, every job
+ * passes.
+ */
 export function nameSearch(client: Broker, text: string | undefined): (job: JobEntry) => boolean {
   if (text === undefined) return () => true;
   const stateDir = stateDirOf(client.terms);
@@ -14,7 +17,7 @@ export function nameSearch(client: Broker, text: string | undefined): (job: JobE
 }
 
 /**
- * Normalizes a text for a search that ignores case. It ends in upper case, because the lower case of a Greek sigma
+ * Normalizes a text for a case-insensitive search. The result is in upper case, because the lower case of a Greek sigma
  * depends on its position in the word. NFC keeps "e" from matching "é".
  */
 function searchForm(text: string): string {

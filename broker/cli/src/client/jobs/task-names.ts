@@ -18,9 +18,9 @@ const TASK_ALIASES: ReadonlyMap<string, readonly string[]> = new Map<string, rea
 const JOBS_FOR_ADVICE = 500;
 
 /**
- * Translates the task names that a user typed into the broker's task keys.
- * @throws CommandError usage for a name that no executor serves and no kept job has, unless `onlyWarns` is set, or no
- * host runs and no known name is similar
+ * Translates the task names that a user typed into the broker's task keys. A name is unknown if no executor serves it
+ * and no job in the journal has it. While no host runs, such a name is accepted unless it resembles a known one.
+ * @throws CommandError usage for an unknown name, unless `onlyWarns` is set
  */
 export async function taskKeys(
   client: Broker,

@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { type BrokerClient, BrokerError, type EnqueueRequest, type JobHandle } from '@reelhost/sdk';
 
-/** The error codes after which a submitted job may exist. */
+/** Matches the error codes of `enqueue` that leave it unknown whether the broker has created the job. */
 export const UNKNOWN_OUTCOME_CODES =
   /^(?:unknown_outcome|request_timeout|client_closed|connection_closed|protocol_violation)$/;
 

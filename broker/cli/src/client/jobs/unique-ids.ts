@@ -1,7 +1,7 @@
 /**
- * Decides how much of each id `jobs` and `top` show, so that the prefix identifies one job. The usual 8 characters may
- * be ambiguous, because the broker's ids begin with the time, and a producer may choose any id. The broker is queried,
- * because an unlisted job can make a prefix ambiguous too.
+ * Decides how many characters of each id `jobs` and `top` show, so that the prefix identifies one job. The usual 8 may
+ * be ambiguous, because the broker's ids begin with the time, and a client may choose any id. This module queries the
+ * broker, because a job that is not shown can make a prefix ambiguous too.
  */
 
 import { fieldsOf, textOf } from '../../core/json-fields.js';
@@ -26,11 +26,14 @@ const FEW_IDS = 100;
 interface Scope {
   readonly what: 'jobs' | 'sessions';
   readonly topLevel?: true;
-  /** How many matches of a prefix to read. Sessions need more, because a prefix also matches their other labels. */
+  /**
+   * How many matches of a prefix to read. Sessions need more than two, because the broker also searches all their
+   * labels for the prefix, so some matches have unrelated ids.
+   */
   readonly limit: number;
   /**
-   * How many rows of the whole list cost as much to read as a query for one id. It is infinite for sessions, which have
-   * no index.
+   * The cost of a query for one id, measured in rows read from the whole list. It is infinite for sessions, because
+   * they have no index, so each query scans them all.
    */
   readonly rowsPerQuery: number;
 }

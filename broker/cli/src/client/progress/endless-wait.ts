@@ -1,4 +1,4 @@
-/** Within a job, polls whether the broker has found that this command's wait can never end. */
+/** Detects that a command which runs inside a job would wait forever for another job, by polling the broker. */
 import type { BrokerClient } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { withShortIds } from '../../terminal/wait-reasons.js';
@@ -16,8 +16,8 @@ export class EndlessWait {
   #timer: NodeJS.Timeout | undefined;
 
   /**
-   * `awaited` returns the id of the first unfinished job. Checking only that job suffices, because any job that
-   * never ends eventually becomes the first.
+   * `awaited` returns the id of the first unfinished job among those that the command waits for. Checking only that job
+   * suffices, because any job that never ends eventually becomes the first.
    */
   constructor(client: BrokerClient, awaited: () => string) {
     this.found = new Promise((resolve) => {

@@ -12,7 +12,7 @@ export interface JobWait {
   /** The wait ends when this promise settles. */
   readonly ended: Promise<unknown>;
   readonly interrupt: AbortSignal;
-  /** An interrupt cancels the jobs. Otherwise it only ends the wait. */
+  /** If true, `interrupt` cancels the jobs. Otherwise it only ends the wait. */
   readonly cancels?: boolean | undefined;
   readonly timeoutMs?: number | undefined;
   /** Receives the reason why the first unfinished job waits. */
@@ -22,8 +22,9 @@ export interface JobWait {
 }
 
 /**
- * Resolves with `ended`, at the timeout, or after an interrupt.
- * @throws CommandError within a job, if the wait can never end. With `cancels`, the jobs are cancelled first.
+ * Waits until `wait.ended` settles, the timeout passes or `wait.interrupt` is aborted.
+ * @throws CommandError if this command runs inside a job and the wait can never end. With `cancels`, the jobs are
+ * cancelled first.
  */
 export async function awaitJobs(client: BrokerClient, wait: JobWait): Promise<void> {
   const { jobs, ended, interrupt, line } = wait;
@@ -39,7 +40,8 @@ export async function awaitJobs(client: BrokerClient, wait: JobWait): Promise<vo
   try {
     await untilEnd(Promise.race([ended, endless?.found ?? ended]), interrupt, wait.timeoutMs);
     if (wait.cancels === true && (interrupt.aborted || endless?.error !== undefined)) {
-      // Cancel the last job first, so that no job starts in the slot of a cancelled one.
+      // Cancel in reverse order, so that a later job that still waits cannot start in the slot that an earlier one
+      // frees.
       const replies = [...unfinished].reverse().map((job) => job.cancel({ waitMs: CANCEL_WITHIN_MS }));
       const stopped = Promise.allSettled([...replies, ended]);
       if (client.isConnected) await untilEnd(stopped, undefined, CANCEL_WITHIN_MS);

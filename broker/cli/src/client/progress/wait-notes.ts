@@ -15,7 +15,10 @@ const POLL_MS = 1_000;
 /** A running job is polled less often, because it seldom waits again, and each query takes CPU time from an encode. */
 const WHILE_RUNNING_EVERY_MS = 5_000;
 
-/** Starts the notices for the job whose id `awaited` returns. @returns a function that stops them */
+/**
+ * Polls the job whose id `awaited` returns, and shows why it waits and whether its gateway is unavailable.
+ * @returns a function that stops the polling
+ */
 export function showWaits(
   client: BrokerClient,
   awaited: () => string,
@@ -44,8 +47,8 @@ export function showWaits(
       knownOutages.set(outage.gateway, outage);
     }
     for (const { gateway, answeredAt = 0 } of knownOutages.values()) {
-      // An outage report also disappears when its job is interrupted, so only a recorded answer proves that the gateway
-      // is back.
+      // Announce the end of an outage only if the host has recorded a newer answer from the gateway. It is not enough
+      // that no job reports the outage any more, because that also happens when the job is interrupted.
       if (outages.some((outage) => outage.gateway === gateway)) continue;
       if ((lastAnswerOf(requireStateDir(client), gateway) ?? 0) <= answeredAt) continue;
       knownOutages.delete(gateway);
@@ -77,7 +80,7 @@ export function showWaits(
   };
   // Ignore a failed poll, because another one follows.
   const timer = setInterval(async () => {
-    // Queries to a slow broker must not pile up.
+    // Skip this poll while an earlier one is pending, so that queries to a slow broker do not pile up.
     if (pendingPolls > 0 && client.isConnected) return;
     pendingPolls += 1;
     await poll().catch(() => undefined);

@@ -11,7 +11,8 @@ export function setAwaited(stateDir: string, jobId: string, awaited: boolean): v
     if (awaited) writeFileSync(file, '', { mode: 0o600 });
     else rmSync(file, { force: true });
   } catch {
-    // A full disk must not end the watch. The broker reports the full disk when the job is submitted.
+    // Ignore the error, so that a full disk does not end the watch. The broker reports a full disk when the job is
+    // submitted.
   }
 }
 

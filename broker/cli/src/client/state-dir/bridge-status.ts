@@ -62,7 +62,7 @@ export interface BridgeStatus {
   readonly isOtherGateway?: true;
   /** The job types that the gateway may assign. */
   readonly jobTypes: readonly string[];
-  /** Tasks that executors serve here and the gateway does not learn of. */
+  /** The tasks that this host's executors serve but the bridge does not offer to the gateway, each with the reason. */
   readonly notOffered: BridgeStatusFile['notOffered'];
   /** The remote jobs that it holds. */
   readonly jobs: readonly BridgeJob[];
@@ -83,7 +83,7 @@ export async function readBridgeStatus(
   let file: Unread<BridgeStatusFile> = {};
   let unreadable: string | null = null;
   try {
-    // A power cut can leave the file empty.
+    // Treat an empty file like a missing one, because a power cut can leave it empty.
     const json: unknown = JSON.parse(readHostFile(stateDir, `${name}Status`) || '{}');
     if (isFields(json)) file = json;
     else unreadable = `${name}.status.json has an unexpected format`;

@@ -1,8 +1,8 @@
 /**
- * Writes and reads the log that `up` keeps in the state directory, which holds its own lines and those of its
- * components as JSON. The log consists of numbered files (pieces) of 1 MiB, of which the last eight are kept. A piece
- * that has a successor is never written again, so a following reader can finish its piece and take the next one without
- * missing a line, unless that piece has already been removed.
+ * Writes and reads the host's log in the state directory, which holds the JSON lines of `up` and its components. The
+ * log consists of numbered files (pieces) of 1 MiB, of which the last eight are kept. A piece is never written again
+ * once the next one exists. A reader that follows the log can therefore finish its piece and open the next without
+ * missing a line, unless the next one has already been removed.
  *
  * Lines are not buffered, because the last lines matter most after a crash.
  */
@@ -96,7 +96,8 @@ export async function* readHostLog(stateDir: string, follow?: AbortSignal): Asyn
   const decoder = new TextDecoder();
   try {
     while (follow?.aborted !== true) {
-      // Check for a successor before reading the piece, because only then is the piece's end known to be final.
+      // Look for the next piece before reading the current one. In the opposite order, lines that are appended between
+      // the read and the check would be missed.
       const next = piecesIn(folder).find((number) => number > at);
       for (;;) {
         const { bytesRead } = (await piece?.read(buffer, 0, READ_BYTES, null)) ?? { bytesRead: 0 };

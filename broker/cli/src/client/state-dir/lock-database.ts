@@ -1,4 +1,4 @@
-/** Loads SQLite, whose file locks the kernel releases however their process ends. */
+/** Loads SQLite for its file locks, which the kernel releases when their process ends, even in a crash. */
 import type { OpenLockDatabase } from '@reelhost/daemon/life-lock';
 import { NativeModuleError } from '@reelhost/daemon/native-module';
 import { CommandError, ExitCode } from '../../exit-codes.js';

@@ -52,8 +52,8 @@ export interface UpPartStatus {
   /** Why the component last failed, usually in words from its own log or standard error. */
   readonly lastError: string | null;
   /**
-   * The component is an executor that has not connected since its last crash. Missing up to 0.7.0, and if `up` runs no
-   * broker.
+   * Whether the component is an executor that has not connected since its last crash. The field is missing up to 0.7.0,
+   * and also if `up` runs no broker.
    */
   readonly crashed?: boolean;
   /** Null if it has never exited. */
@@ -92,7 +92,7 @@ export interface UpStatus {
    * other file.
    */
   readonly bencher?: BencherConfig | undefined;
-  /** Whether `up` is stopping. Missing in releases that take no requests. */
+  /** Whether `up` is stopping. Missing in old releases, whose `up` accepts no requests from other commands. */
   readonly stopping?: boolean;
   /** Whether `up` accepts the `stop` request. Missing before 0.5.0. */
   readonly takesStop?: boolean;
@@ -122,8 +122,8 @@ export function writeUpStatus(stateDir: string, content: Omit<UpStatus, 'schema'
 export function readUpStatus(stateDir: string): UpStatus | null {
   try {
     const status = JSON.parse(readHostFile(stateDir, 'upStatus')) as UpStatus;
-    // A file without `boot` is from an older release. If it has this process's pid, an earlier process with the same
-    // pid wrote it.
+    // An older release's file has no `boot`. Treat it as stale if it names this process's pid, because an earlier
+    // process with the same pid must have written it.
     const isStale = status.boot === undefined ? status.pid === process.pid : isEarlierBoot(status.boot);
     return status.schema === 'reelhost.up-status/1' && !isStale ? status : null;
   } catch {
@@ -132,9 +132,9 @@ export function readUpStatus(stateDir: string): UpStatus | null {
 }
 
 /**
- * Returns a line for an error, saying that another machine may use the state directory, if the status file has another
- * boot id. Otherwise returns ''. It is only a hint, because a crash and a reboot of this machine also leave such a
- * file.
+ * Returns a line to append to an error message if the status file has another boot id, or else ''. The line says that
+ * another machine may be using the state directory. That is not certain, because this machine also leaves such a file
+ * if it crashes and reboots.
  */
 export function otherMachineHint(stateDir: string): string {
   try {

@@ -1,15 +1,15 @@
-/** Describes the work gate, which says whether the host may take work, and is the only writer of the owner's pause. */
+/** Describes the work gate, which says whether the host may take work. Only this module writes the owner's pause. */
 import { type BridgeControlFile, readHostFile, writeHostFile } from '@reelhost/daemon/host-files';
 import { pauseEndIn } from '@reelhost/daemon/internal';
 import { readGate, type WorkGate } from '@reelhost/daemon/work-gate';
 import { formatMoment } from '../../terminal/amounts.js';
 
-/** The note that identifies the pause that `leave` sets for its own drain, and later ends. */
+/** The note on the pause that `reelhost leave` sets while it drains. It distinguishes that pause from the owner's. */
 export const LEAVE_NOTE = 'reelhost leave';
 
 /** A new pause, which replaces the current one. */
 export interface PauseChange {
-  /** Whether the pause suspends running jobs, or hands them back. */
+  /** True for `pause --now`, which also suspends running jobs or hands them back instead of letting them finish. */
   readonly now?: boolean | undefined;
   readonly note?: string | undefined;
   readonly forMs?: number | undefined;

@@ -1,6 +1,6 @@
 /**
- * Describes how a step differs from its earlier successful run. The broker compares only a hash, so this reads the
- * step's order.
+ * Describes how a requested step differs from its earlier successful run. The broker compares only a hash and cannot
+ * name the difference, so this module reads the earlier run's order or arguments.
  */
 import { isCommandTask, readOrderedCommand } from '@reelhost/daemon/internal';
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
@@ -11,7 +11,8 @@ import { entryOf } from '../jobs/history.js';
 import { readSteps } from './steps.js';
 
 /**
- * The facts that define a step. The values of its variables and the content of its input are not kept after a success.
+ * The fields of a step's request that are compared with its earlier run. The values of `--env` and the content of
+ * `--stdin` are left out, because the host does not keep them after the step has succeeded.
  */
 export interface StepWork {
   readonly task: string;

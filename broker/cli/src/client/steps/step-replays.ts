@@ -1,4 +1,7 @@
-/** Tells the user which steps of a job are replayed, because the broker cannot know whether their results still hold. */
+/**
+ * Builds the messages about a job's replayed steps. The user needs them, because the broker cannot know whether the
+ * recorded results are still valid.
+ */
 import type { JobView } from '@reelhost/protocol/internal';
 import { count } from '../../terminal/amounts.js';
 import { plain } from '../../terminal/terminal.js';
@@ -14,7 +17,7 @@ const KEPT_WARNINGS = 2;
 /** The steps that the next attempt of a job will not run. Steps nested within these are not listed. */
 export interface SkippedSteps {
   readonly done: readonly string[];
-  /** The steps that failed, but after which the script went on until it was interrupted. */
+  /** The steps whose failure is replayed, because the script had continued after them before it was interrupted. */
   readonly failed: readonly string[];
 }
 
@@ -77,7 +80,10 @@ function refusalWarning({ id, root = id, step_path: path = [], refused }: JobVie
   return `warning: the job went on although step ${name} was refused, because its arguments have changed; ${advice}`;
 }
 
-/** The warnings of all steps of a job. Without `isWhole`, a long list is shortened. */
+/**
+ * Returns the warnings about a job's steps that were refused, or were replayed after an earlier step had run again.
+ * Without `isWhole`, a long list is shortened.
+ */
 export async function readStaleWarnings(client: Broker, id: string, isWhole = false): Promise<string[]> {
   return staleWarnings(id, await readStepViews(client, id), isWhole);
 }

@@ -35,9 +35,13 @@ const ADVICE: Readonly<Record<string, string>> = {
   owner_only: 'run the script as that user, or use --wait in place of --step',
 };
 
-/** The advice for a step that cannot be replayed. `rerun` takes only the outermost job. */
+/**
+ * Returns the advice to run all steps again, for a step that cannot be replayed. The advice names the outermost job,
+ * because `rerun` does not accept a step.
+ */
 export async function startAfresh(client: BrokerClient, parent: string): Promise<string> {
-  // Without a reply, name the parent. If the parent is itself a step, `rerun` refuses it and prints the right id.
+  // If the query fails, fall back to the parent's id. Should the parent itself be a step, `rerun` refuses it and prints
+  // the right id.
   const answer = await inspect(client, 'job', { id: parent }).catch(() => undefined);
   return afreshAdvice(answer?.data.root ?? parent);
 }
@@ -51,8 +55,8 @@ export async function warnIfStale(client: BrokerClient, jobId: string): Promise<
 }
 
 /**
- * Returns the exit code for a replayed step that its script had stopped, or undefined for any other error. Such a step
- * has no exit code, so it gets the code of the `timeout` program, which most often stopped the original run.
+ * Returns 124 if `error` is the replay of a step that its script had stopped, or else undefined. Such a step has no
+ * exit code of its own. 124 is that of the `timeout` program, which is how scripts usually stop a step.
  */
 export function stoppedStepCode(error: OutcomeError): number | undefined {
   return isInterruptedStep(error) ? TIMEOUT_EXIT_CODE : undefined;
@@ -86,8 +90,8 @@ export function stepTerms(step: Step, work: unknown): Pick<EnqueueRequest, 'pare
 
 /**
  * Reports to the broker that a script did not get a step's output, so that the script cannot succeed by ignoring this
- * command's exit code. A step that has not become a job is reported under an unused id, for which the broker records
- * the report and then returns an error.
+ * command's exit code. If the step has no job, omit `jobId`, and a random id is sent. The broker then still records the
+ * report, but replies with an error, which is ignored.
  */
 export async function reportUndelivered(
   client: BrokerClient,
@@ -108,7 +112,7 @@ export async function deliverResult(
   else await printOrReport(print, () => reportUndelivered(client, step, jobId));
 }
 
-/** Reports a step as undelivered if its command ends with `error` because the host could not store it. */
+/** Calls {@link reportUndelivered} if `error` means that the host could not store the step, as on a full disk. */
 export async function reportIfUnstored(client: BrokerClient, step: Step | undefined, error: unknown): Promise<void> {
   if (step !== undefined && isStorageFault(error)) await reportUndelivered(client, step);
 }
@@ -131,7 +135,7 @@ export async function asStepError(
   let message = naming(step, 'was refused', error.message);
   if (error.details.reason === 'changed') {
     const { describeChange } = await import('./step-change.js');
-    // The refusal matters more than a failure to explain it.
+    // Ignore errors in finding the difference, so that they do not hide the refusal itself.
     const change = await describeChange(client, step.parent, step.name, work).catch(() => undefined);
     message += change === undefined ? '; its folder, --env and --stdin count too' : `: ${change}`;
   }

@@ -1,7 +1,7 @@
 /**
- * Makes SIGINT and SIGTERM cancel a step before they end this process, as they would end the bare command. Otherwise
- * the step could succeed with files that its script's trap has removed, or overwrite what the script's next command has
- * written.
+ * Cancels a step on SIGINT or SIGTERM before this process exits, so that the signal stops the step's program as if the
+ * script had run it directly. A step that kept running could succeed although the script's trap has removed some of its
+ * files, or could overwrite what the script's next command has written.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { BrokerClient } from '@reelhost/sdk';
@@ -24,16 +24,16 @@ export class StepSignals {
   constructor(private readonly client: BrokerClient) {}
 
   /**
-   * Makes SIGINT and SIGTERM cancel this job. Call it in the same turn of the event loop as `enqueue`, because the step
-   * can start before the reply arrives, and the cancel must not be sent before the request. Call it again if the reply
-   * names the job of an earlier attempt.
+   * Makes SIGINT and SIGTERM cancel this job. Call it in the same turn of the event loop as `enqueue`. Any earlier, the
+   * cancel could be sent before the request; any later, the step could already be running when a signal arrives. Call
+   * it again if the reply to `enqueue` names the job of an earlier attempt.
    */
   cover(jobId: string): void {
     if (this.#jobId === '') process.on('SIGINT', this.#onSignal).on('SIGTERM', this.#onSignal);
     this.#jobId = jobId;
   }
 
-  /** Restores the default action of the signals. If one has arrived, the process ends instead. */
+  /** Removes the signal handlers. If a signal has already arrived, the process ends before this resolves. */
   async release(): Promise<void> {
     await this.#stopped;
     this.#stopListening();

@@ -1,6 +1,6 @@
 /**
- * Collects the warnings about a job and its steps for the user who waits for the job, because a script may hide its own
- * standard error.
+ * Collects the warnings about a job and its steps for the user who waits for the job. A step's own command prints its
+ * warnings too, but the script may hide its standard error.
  */
 import { outputDirOf, readJobWarnings, stateDirOf } from '@reelhost/daemon/internal';
 import { MAX_WATCHED_JOBS } from '@reelhost/protocol';
@@ -56,7 +56,7 @@ export function executorWarnings(
   ).map((line) => plain(line));
 }
 
-/** Returns the ids of the jobs that have steps. Querying in bulk saves a large batch one query per job. */
+/** Returns the ids of the jobs that have steps. It queries many jobs at once, to avoid one query per job. */
 async function withSteps(client: BrokerClient, ids: readonly string[]): Promise<readonly string[]> {
   const found: string[] = [];
   try {
@@ -89,9 +89,9 @@ async function replayWarnings(client: BrokerClient, id: string, steps: readonly 
 }
 
 /**
- * Lists the steps that failed or were interrupted before their script's last attempt, and that this attempt did not
- * request again. That happens when `make` finds a half-written target. A failure that the script had gone past is left
- * out.
+ * Lists the steps that failed or were interrupted in an earlier attempt of their script, and that its last attempt did
+ * not request again. For example, `make` skips a step whose target exists, even if it is half-written. A failed step is
+ * left out if the script had continued after it, because that failure is replayed.
  */
 function abandonedSteps(job: JobView, steps: readonly JobView[]): JobView[] {
   const byPath = new Map([job, ...steps].map((each) => [JSON.stringify(each.step_path ?? []), each]));
