@@ -6,11 +6,15 @@ import { addFnmTarget } from './config/fnm-path.js';
 import { CommandError, ExitCode } from './exit-codes.js';
 import { guardStandardOutput } from './terminal/standard-output.js';
 
-/** Runs one command line, without node and script. @returns the exit code */
+/**
+ * Runs one command line.
+ * @param argv the arguments, without the paths of node and of the script
+ * @returns the exit code
+ */
 export async function main(argv: string[]): Promise<number> {
   guardStandardOutput();
   addFnmTarget(process.env);
-  // A terminal that was closed is not an error.
+  // Ignore errors in writing to standard error, so that a closed terminal does not crash the command.
   process.stderr.on('error', () => undefined);
   try {
     const daemon = await asDaemon(argv);
@@ -22,10 +26,13 @@ export async function main(argv: string[]): Promise<number> {
   }
 }
 
-/** Runs a daemon with its arguments as they are; undefined for any other command. */
+/**
+ * Runs a command that parses its own arguments, such as a daemon, and returns its exit code. Returns undefined for any
+ * other command.
+ */
 async function asDaemon(argv: string[]): Promise<number | undefined> {
   const [command, second, ...rest] = argv;
-  // `help gateway` lists the gateway's subcommands instead.
+  // Treat `help DAEMON` as `DAEMON --help`, except for `help gateway`, which lists the gateway's subcommands.
   if (command === 'help' && second !== undefined && second !== 'gateway') return asDaemon([second, ...rest, '--help']);
   const isFlag = second === undefined || second.startsWith('-');
   if (command === 'broker') return (await import('./config/handover.js')).runBroker(argv.slice(1));

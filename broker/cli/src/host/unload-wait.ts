@@ -1,5 +1,6 @@
 /**
- * Waits for resident executors to exit, as the last stage of `pause --now --wait`. It never waits for a suspended job.
+ * Waits for resident executors to exit, as the last stage of `pause --now --wait`. It does not wait for an executor
+ * whose job is suspended.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { RunningHost } from '../config/paths.js';

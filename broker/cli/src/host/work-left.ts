@@ -39,7 +39,8 @@ export interface WorkLeft {
  * @throws CommandError unhealthy if the jobs cannot be listed
  */
 export async function askWhatRuns(options: AskOptions): Promise<BrokerStatus> {
-  // Wait for a stuck broker to be replaced only if `wait` is set, because `up` replaces it only after `silent_sec`.
+  // A stuck broker is an error unless `wait` is set. Waiting for `up` to replace it is slow, because `up` does so only
+  // after the broker has been silent for `silent_sec`.
   const isUnavailable = ({ code }: BrokerStatus): boolean =>
     code === 'broker_not_running' || code === 'broker_failed' || (code === 'broker_stuck' && options.wait === true);
   const broker = await askAcrossRestarts(
@@ -53,8 +54,8 @@ export async function askWhatRuns(options: AskOptions): Promise<BrokerStatus> {
   }
   if (activity === null) return broker;
   const { running } = activity;
-  // Collect the ids of the running jobs, so that their starting steps are not listed as further jobs. Include the ops
-  // of a gateway's job, because the step of an offered task names such an op as its `root`.
+  // Collect the ids of the running jobs, so that a step that waits for its executor is not listed in addition to its
+  // own job. Include the ops of a gateway's job, because the `root` of a step within such a job is an op's id.
   const listed = new Set(
     running.flatMap((job) => [job, ...(job.from === 'gateway' ? job.ops : [])]).map(({ id }) => id),
   );
@@ -70,7 +71,10 @@ export function stoppingJobs({ connected, activity }: BrokerStatus): number {
   return Math.max(Math.min(slots, 1), slots - roots.length + new Set(roots).size);
 }
 
-/** Reads the remaining work from broker and bridge. A gateway's job counts also between two ops, as more will come. */
+/**
+ * Reads the remaining work from the broker and the bridge. A gateway's job counts even while none of its ops runs,
+ * because more ops will follow.
+ */
 export async function workLeft(options: AskOptions): Promise<WorkLeft> {
   const { stateDir } = runningHost(options);
   const broker = await askWhatRuns(options);
@@ -83,7 +87,8 @@ export async function workLeft(options: AskOptions): Promise<WorkLeft> {
     [id, ...runningStepIds].some((each) => !resting.has(each)),
   );
   const ids = new Set([...running.map(({ id }) => id), ...held.map(({ jobId }) => jobId)].map(withoutDashes));
-  // If no job is listed, use the executors' jobs, because one may have started between the two queries to the broker.
+  // If the job list is empty, count the jobs that the executors are running instead. The broker's jobs and executors
+  // are read in separate queries, so the two answers may disagree about a job that has just started or ended.
   const unlisted = ids.size > 0 ? [] : executing.filter(({ jobId }) => !resting.has(jobId));
   const stopping = ids.size > 0 ? 0 : stoppingJobs(broker);
   const [job] = running;
@@ -118,8 +123,8 @@ export function outageLines(running: readonly JobEntry[]): string[] {
 }
 
 /**
- * Lists the resident executors that a pause is about to unload. An executor with a job is left out, because its script
- * may wait for the end of the pause.
+ * Lists the resident executors that a pause is about to unload. An executor that has a job is left out, because that
+ * job may be a script that cannot finish until the pause ends.
  */
 export async function leavingResidents(host: RunningHost, exempt: readonly string[]): Promise<string[]> {
   // Skip the query if the host has no resident executors. A broker of an earlier release may refuse it, which would

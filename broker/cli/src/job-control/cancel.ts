@@ -67,7 +67,8 @@ async function cancelNamed(ids: readonly string[], options: CancelOptions): Prom
     // Look the jobs up only once, because this callback is repeated if the broker restarts. A second lookup would
     // report the jobs that the first call has cancelled as already ended.
     jobs ??= await findJobsOrHeld(client, ids, stateDir);
-    // Cancel waiting jobs and dependents first, or they would start in a freed slot, or fail with their dependency.
+    // Cancel waiting jobs before running ones, or they could start in a freed slot. Cancel newer jobs before older
+    // ones, or a dependent job would fail with its dependency instead of being cancelled.
     const rank = ({ state }: JobEntry): number => Number(state !== 'waiting');
     const order = jobs.toSorted((a, b) => rank(a) - rank(b) || newestFirst(a, b));
     const begun = new Map(order.map((job) => [job, cancelJob(client, job, stateDir)]));
@@ -86,8 +87,8 @@ async function cancelNamed(ids: readonly string[], options: CancelOptions): Prom
 }
 
 /**
- * Cancels the matching jobs, the waiting ones first so that none starts in a freed slot. Further passes ignore jobs
- * that were submitted after the command began.
+ * Cancels the matching jobs, the waiting ones first so that none starts in a freed slot. It then looks for matches
+ * again, but ignores jobs that were submitted after the command began.
  */
 async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise<number> {
   const startedAt = Date.now();
@@ -156,7 +157,10 @@ function printDependentsNotice(dependents: number): void {
     printNotice(`${count(dependents, 'dependent job')} failed too; a retry of the dependency revives them`);
 }
 
-/** Cancels one job. It also closes an idle session that no bridge holds, and removes an ended job's kept chunks. */
+/**
+ * Cancels one job. If the job is a session with no running or waiting op, and no bridge holds it, this closes the
+ * session. If the job has already ended, this removes the chunks that it has kept for a retry.
+ */
 async function cancelJob(
   client: BrokerClient,
   job: JobEntry,
@@ -212,7 +216,8 @@ async function cancelJob(
 }
 
 async function stepsWithChunks(client: BrokerClient, job: JobEntry, stateDir: string): Promise<JobEntry[]> {
-  // A running encode has removed its own chunks at the cancel, but may have left files at its gateway.
+  // Read the steps of a running job even if no job has chunks. A step that was encoding has removed its own chunks at
+  // the cancel, but may have left files at its gateway, which the caller must clean up.
   return job.state === 'running' || jobsWithChunks(stateDir).length > 0 ? await readSteps(client, job) : [];
 }
 
@@ -230,7 +235,7 @@ async function removeKeptChunks(client: BrokerClient, job: JobEntry, stateDir: s
 async function endedByBridge(client: BrokerClient, job: JobEntry, held: BridgeJob): Promise<Cancellation> {
   const { id } = job;
   const reason = held.isReplayed === false ? OWNER_STOPPED_REASON : HANDED_BACK_REASON;
-  // The bridge has already closed the session, but closing it again waits for its program to stop.
+  // The bridge has already closed the session. Close it again, because that request waits for the program to stop.
   const { stopped } = job.ops.length === 0 ? { stopped: true } : await closeSession(client, job, reason);
   if (held.isReplayed === false) {
     const text = `${shortId(job)} is ${stopped ? 'stopped' : 'still stopping'}. ${RUN_FAILS}`;

@@ -1,4 +1,7 @@
-/** Orders jobs by their `after`, because the time of creation does not order the jobs of one millisecond. */
+/**
+ * Sorts jobs so that each follows its dependencies. Sorting by creation time is not enough, because a job and its
+ * dependency may be created in the same millisecond.
+ */
 import type { JobView } from '@reelhost/protocol/internal';
 import { type Broker, inspect } from '../client/connect/connection.js';
 import { inBatches, type JobEntry, newestFirst } from '../client/jobs/history.js';

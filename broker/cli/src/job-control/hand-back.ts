@@ -1,4 +1,7 @@
-/** Cancels a gateway's job on this host by asking the bridge, because only the bridge knows a job between two ops. */
+/**
+ * Cancels a gateway's job on this host by asking the bridge. The broker cannot cancel it while none of its ops runs,
+ * because the broker knows only the ops.
+ */
 import { setTimeout as wait } from 'node:timers/promises';
 import { type BridgeCancelFile, type BridgeJob, readHostFile, writeHostFile } from '@reelhost/daemon/host-files';
 import { type BrokerClient, sessionTaskKey } from '@reelhost/sdk';
@@ -7,7 +10,7 @@ import { findJobs, splitIds } from '../client/jobs/job-ids.js';
 import { readBridgeStatus } from '../client/state-dir/bridge-status.js';
 
 const POLL_MS = 100;
-/** A bridge lists a job in its status file some time after it has accepted it. */
+/** How long to wait for a job to appear in the bridge's status file, which lists a new job only after a delay. */
 const STATUS_LAG_MS = 500;
 /** The wait for the bridge is limited, because a bridge of 0.3.0 or earlier never answers. */
 const ANSWER_WITHIN_MS = 5_000;
@@ -42,7 +45,10 @@ export async function handBack(jobId: string, stateDir: string): Promise<HandBac
   return 'ignored';
 }
 
-/** Adds a cancel request to the file, and keeps those for the other `held` jobs. @returns false if the write fails */
+/**
+ * Adds a request for this job to the bridge's cancel file, and drops the requests for jobs that are not in `held`.
+ * @returns false if the write fails
+ */
 function writeRequest(stateDir: string, { jobId, epoch }: BridgeJob, held: readonly BridgeJob[]): boolean {
   const requests = readRequests(stateDir).filter((request) => held.some((each) => each.jobId === request.jobId));
   if (requests.some((request) => request.jobId === jobId && request.epoch === epoch)) return true;

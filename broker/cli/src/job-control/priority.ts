@@ -20,7 +20,11 @@ export interface PriorityOptions extends PathOptions, FilterFlags {
   readonly json?: boolean;
 }
 
-/** @param words the priority and the ids @throws CommandError usage if a named job does not wait */
+/**
+ * Sets the priority of the jobs that are named, or that match the filter.
+ * @param words the priority and the job ids
+ * @throws CommandError usage if the priority of a named job cannot be changed
+ */
 export async function changePriority(words: readonly string[], options: PriorityOptions): Promise<number> {
   const { priority, ids } = readOperands(words);
   const filter = actionFilter(ids, options, ['waiting']);
@@ -84,8 +88,9 @@ async function change(client: BrokerClient, job: JobEntry, priority: number): Pr
 }
 
 /**
- * Returns the jobs of a task with `gateway` that no runner has taken yet, which the broker counts as running. Jobs that
- * report an outage are omitted, because a runner may be working on them, and a cancel would waste that work.
+ * Returns the jobs that this host has sent to a gateway, and that no runner has taken yet. The broker counts them as
+ * running. Jobs that report a gateway outage are omitted, because a runner may be working on them, and the advice to
+ * cancel and resubmit would waste that work.
  */
 async function waitingAtGateway(client: BrokerClient, jobs: readonly JobEntry[]): Promise<JobEntry[]> {
   const waiting = jobs.filter(({ ops }) => {

@@ -113,9 +113,9 @@ async function removeAll(
         refusals.set(job.id, error.message.replace(/\b([0-9a-f]{8})[0-9a-f]{24}\b/, '$1'));
     }
   };
-  // Remove dependents before their dependencies; the broker handles requests in the order sent. The loop repeats
-  // refused removals, because a dependent's request is late if it had several pages of steps to read, and because this
-  // order does not cover a job that depends on another job's step.
+  // Remove dependents before their dependencies, which the broker may otherwise refuse to remove. It handles requests
+  // in the order sent, but the loop still has to retry refusals in two cases. A dependent's request may be sent late,
+  // if reading its steps took several pages. And the sorting misses a dependency on another job's step.
   let round = inDependencyOrder(jobs.toReversed(), views).reverse();
   while (round.length > 0) {
     const before = removed.size;

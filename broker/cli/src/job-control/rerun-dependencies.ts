@@ -14,7 +14,11 @@ export interface Dependencies {
   readonly notes: readonly string[];
 }
 
-/** @param together the jobs that are rerun @throws CommandError usage if the job needs a dependency that is gone */
+/**
+ * Returns the dependencies for the rerun of `job`.
+ * @param together the ids of all jobs that this command reruns
+ * @throws CommandError usage if the job needs a dependency that has been removed
+ */
 export async function dependenciesOf(
   client: BrokerClient,
   job: JobEntry,

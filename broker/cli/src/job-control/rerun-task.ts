@@ -1,4 +1,7 @@
-/** Reads what `rerun` copies from the job of a task. Anything that the journal and the job's order lack is an error. */
+/**
+ * Reads the arguments, variables and input that `rerun` copies from a task's job, as opposed to a queued command. It
+ * refuses the rerun if the journal and the job's order no longer hold all of them.
+ */
 
 import { hasCommandOrder, orderFile, readOrderedEnvironment } from '@reelhost/daemon/internal';
 import type { JobView } from '@reelhost/protocol/internal';

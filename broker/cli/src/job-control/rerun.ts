@@ -219,10 +219,11 @@ function orderOf(stateDir: string, id: string, command: OrderedCommand, flags: R
 }
 
 /**
- * Rebuilds the `--env` flags of a command that has succeeded, except for the names in `replaced`. It is an error if
- * this shell lacks a variable that the job inherited, because a script may read any of them. That error is waived by
- * `--allow-missing-env` and for variables that only describe the terminal or the login, but never for a variable that
- * the command line refers to.
+ * Rebuilds the `--env` flags of a command that has succeeded, except for the names in `replaced`.
+ *
+ * It throws if this shell lacks a variable that the job inherited, because a script may read any of them. A missing
+ * variable is tolerated with `--allow-missing-env`, or if it only describes the terminal or the login. One that the
+ * command line refers to, as `$NAME`, is always required.
  */
 function restoredFlags(
   argv: readonly string[],

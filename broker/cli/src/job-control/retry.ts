@@ -113,7 +113,8 @@ function printEncodeOutcome(id: string, outcome: JobOutcome, kind: PrintOptions[
   const isTerminal = process.stdout.isTTY === true;
   const { result } = endOf(id, outcome);
   if (!isTerminal && result !== undefined) printJsonText(result.text);
-  // Without a terminal, omit the plan of a dry run, which would follow the result on standard output.
+  // Without a terminal, print nothing more for a dry run, because its plan would go to standard output after the JSON
+  // result.
   if (isTerminal || fieldsOf(result?.value())['plan'] === undefined)
     printOutcome(id, outcome, { kind, isLogShown: false, summary: isTerminal ? 'stdout' : 'stderr' });
 }
@@ -148,7 +149,7 @@ export async function retryAll(
       refusals.set(job.id, error.message + hint);
     }
   };
-  // Send dependencies first, which is enough because the broker takes requests in order.
+  // Retry dependencies first. There is no need to wait for each reply, because the broker handles requests in order.
   const ordered = inDependencyOrder(jobs, await readViews(client, jobs));
   await inBatches(
     ordered.filter((job) => !hasFailedWithDependency(job)),

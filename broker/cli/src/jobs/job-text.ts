@@ -18,7 +18,7 @@ const FOR_HOST: Waiting = { reason: 'no_host', message: 'a host to run', until: 
 /** What a job waits for if it was running when its host ended. The next host to start decides whether it runs again. */
 const INTERRUPTED: Waiting = { ...FOR_HOST, message: 'a host; it was interrupted' };
 
-/** The line below jobs that wait for a host. */
+/** Returns the notice that is printed below waiting jobs if no host runs. */
 export function noHostText(host: PathOptions): string {
   return `No host is running. To start the waiting jobs: ${serviceStart(host) ?? 'reelhost up'}`;
 }
@@ -50,7 +50,10 @@ function failureText(reason: string, errorType = '', formatId?: IdFormat): strin
   return `${kind}${withShortIds(reason, formatId)}`;
 }
 
-/** "step encode: 54 %", or "step text failed: …". Undefined for a job without a current or a failed step. */
+/**
+ * Describes a job's failed or current step, such as "step encode: 54 %" or "step encode failed: …". Returns undefined
+ * if the job has neither.
+ */
 export function stepText({ currentSteps = [], failedStep }: JobEntry, formatId?: IdFormat): string | undefined {
   if (failedStep !== undefined)
     return `step ${stepName(failedStep.stepPath)} failed: ${failureText(failedStep.reason, failedStep.errorType, formatId)}`;

@@ -31,8 +31,8 @@ export interface Totals {
 }
 
 /**
- * Reads the jobs to count. Unlike `listJobs`, it sends no request per session, and reads stored commands only for
- * `find`, so an entry may lack ops and a title.
+ * Reads the jobs to count. It is cheaper than `listJobs`, but an entry may lack ops and a title: it does not query each
+ * session for its ops, and it reads stored command lines only if `filter.find` is set.
  */
 export async function readTotals(client: Broker, filter: JobFilter, hostRuns: boolean): Promise<Totals> {
   const { states, find, since = 0 } = filter;
@@ -67,7 +67,7 @@ export async function readTotals(client: Broker, filter: JobFilter, hostRuns: bo
   return { jobs: jobs.filter(matches), cutStates: cutStates.filter((state) => states?.includes(state) !== false) };
 }
 
-/** Whether the job reports that it waits, as for a runner or its gateway. Its state is `running` nevertheless. */
+/** Whether a running job's progress says that it is only waiting, for example for a runner or for its gateway. */
 function onlyWaits({ ops }: JobEntry): boolean {
   return ops.at(-1)?.progress?.stage === 'waiting';
 }

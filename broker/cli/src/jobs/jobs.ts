@@ -112,8 +112,8 @@ async function warnAboutHost(stateDir: string, version: string | undefined): Pro
 }
 
 /**
- * Finds the latest failure since the oldest listed job was submitted. It gets a line of its own, because it may have no
- * row, and a row may cut off its cause.
+ * Finds the job that failed most recently, since the oldest listed job was submitted. `jobs` prints it below the table,
+ * because the table may omit that job, or truncate the reason for its failure.
  */
 function latestFailure(all: readonly JobEntry[], rows: readonly JobEntry[]): JobEntry | undefined {
   const since = rows.at(-1)?.createdAt ?? '';

@@ -1,5 +1,6 @@
 /**
- * Collects the warnings that are printed below a list of jobs. A user who did not wait for the jobs sees them there.
+ * Collects the warnings that are printed below a list of jobs, so that a user who did not wait for the jobs still sees
+ * them.
  */
 import type { BrokerClient } from '@reelhost/sdk';
 import type { JobEntry } from '../client/jobs/history.js';
@@ -10,9 +11,9 @@ import { plain } from '../terminal/terminal.js';
 import { restartAdvice } from '../terminal/wait-reasons.js';
 
 /**
- * Returns warnings about the executors of finished jobs, and advice about waiting jobs.
+ * Returns the warnings that executors have recorded for successful jobs, and advice about waiting jobs.
  * @param counted the jobs that the summary counts. Those that have succeeded since the oldest listed job was submitted
- *   are checked too, because a truncated list may show only the jobs of a batch that still wait.
+ *   are checked for warnings too, because a truncated list may show only a batch's waiting jobs.
  */
 export async function listWarnings(
   client: Pick<BrokerClient, 'terms' | 'inspect'>,

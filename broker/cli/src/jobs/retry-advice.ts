@@ -18,7 +18,7 @@ export function retryAdvice(jobId: string, { task, error }: JobDetails, stateDir
     return `Correct the command of ${id}, and submit it again`;
   if (task === LOCAL_RUN_TASK && !canRetryEncode(stateDir, jobId)) return `${id} cannot be retried; submit it again`;
   if (error?.['type'] !== 'timeout') return `Run it again: reelhost retry ${id}`;
-  // `retry` keeps the timeout, so it would most likely fail again.
+  // Advise a longer timeout, because `retry` keeps the old one, and the job would most likely time out again.
   if (isCommandTask(task)) return `Give it more time: reelhost rerun ${id} --timeout DURATION`;
   return `Submit it with a longer --timeout, or run it again with the same one: reelhost retry ${id}`;
 }
@@ -37,7 +37,8 @@ export function stepAdvice(
 }
 
 /**
- * Whether an encode can be retried. Its order must not have expired, and it must use no pipes, which end with `run`.
+ * Whether an encode can be retried. Its order must not have expired. It must also not use standard input or output,
+ * because those pipes closed when the `run` command exited.
  */
 function canRetryEncode(stateDir: string, jobId: string): boolean {
   const order = readLocalOrder(stateDir, jobId);

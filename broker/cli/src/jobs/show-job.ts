@@ -137,7 +137,8 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   section(death === null ? 'traceback' : 'last lines of its executor', death ?? traceback);
   const stdout = output?.stdout ?? textOf(fieldsOf(result ?? details?.error?.['details'])['stdout']);
   if (isWhole || job.state !== 'done') section('standard output', stdout);
-  // The broker's notes about replayed steps are not the job's own lines, so they must not hide its standard error.
+  // Show the stored standard error only if the job has logged no lines of its own. The broker's log lines about
+  // replayed steps do not count as the job's own.
   const hasOwnLines = lines.some((line) => line['replayed'] === undefined);
   if (!hasOwnLines) section('standard error', output?.stderr);
   const iterations = job.from === 'bencher' ? listOf(fieldsOf(result)['iterations']).map(fieldsOf) : [];
@@ -147,7 +148,8 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     section(`iteration ${at + 1}, standard error`, textOf(stderr));
   }
   const logged = lines.map(logLine).join('\n');
-  // An SDK logs the traceback too, which would crowd the handler's own lines out of the short view.
+  // Without `--log`, remove the traceback that an SDK has logged. It has its own section above, and here it would push
+  // the handler's own lines out of the few that are shown.
   section('log', traceback && !isWhole ? logged.replaceAll(`\n${traceback}`, '') : logged);
   for (const [at, op] of job.ops.entries()) {
     const stderr = ofOps[at]?.stderr;
@@ -184,8 +186,8 @@ function withCommand(details: JobDetails, stateDir: string, id: string): JobDeta
 }
 
 /**
- * Takes the larger of two counts of interruptions, because either may be too low. The broker's count omits orderly
- * stops, and is reset when a step succeeds. The log may have rotated.
+ * Sets `interruptions` to the broker's count or the count in the host's log, whichever is larger. Either may be too
+ * low: the broker omits orderly stops and resets its count when a step succeeds, and the log may have rotated.
  */
 function withInterruptions(details: JobDetails, logged: number): JobDetails {
   return { ...details, interruptions: Math.max(details.interruptions, logged) };

@@ -8,16 +8,16 @@ import { type Colors, lineWidth, plain } from '../terminal/terminal.js';
 import { stateText, tookText, withResult } from './job-text.js';
 
 /**
- * A longer list is reduced to its first and last `KEPT` steps, the first and last `KEPT` of those that are not done,
- * and the step that failed the job.
+ * Without `--log`, a job with more steps than this shows only some of them: the first and last `KEPT` of all steps, the
+ * first and last `KEPT` of the steps that are not done, and the step that failed the job.
  */
 const MAX_STEPS_SHOWN = 24;
 const KEPT = 4;
 const NAME_SHARE = 0.3;
 
 /**
- * Lists the steps that never succeeded although their job is done. A script may ignore a step's failure, or skip the
- * step at a retry because half of its output exists.
+ * Returns notes about the steps that never succeeded although their job is done. That happens if a script ignores a
+ * step's failure, or if a retried script finds the step's partial output and so skips the step.
  */
 export function unsuccessfulStepNotes(job: JobEntry, steps: readonly JobEntry[]): string[] {
   const undone = job.state === 'done' ? steps.filter(({ state }) => state !== 'done') : [];

@@ -1,6 +1,7 @@
 /**
- * Obtains a platform's approval of this host. It continues from the stored record, so a run that was interrupted at any
- * point can be repeated. The request is stored before its code is shown, and the approval before anything else happens.
+ * Obtains a platform's approval of this host. An interrupted `join` can be repeated, because it continues from the
+ * stored pairing record. The pairing request is stored before its code is shown to the user, and the approval is stored
+ * as soon as it arrives.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -87,8 +88,8 @@ function undecided(why: string, code: CommandError['code'] = ExitCode.gatewayUnr
 }
 
 /**
- * Polls once, and stores an approval. Any poll may deliver the approval, so the first signal is deferred until the
- * answer is stored. A second signal is not deferred.
+ * Polls once, and stores the approval if it arrives. The platform delivers an approval only once, so a signal such as
+ * Ctrl-C is deferred until the answer is stored. A second signal ends the process at once.
  */
 async function pollAndStore(applicant: Applicant, grant: Grant): Promise<Polled> {
   let deferred: NodeJS.Signals | undefined;

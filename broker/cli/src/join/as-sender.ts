@@ -51,8 +51,8 @@ export async function senderInvitation(
     const senderId = status === 200 ? Invited.safeParse(said).data?.senderId : undefined;
     return senderId === undefined ? undefined : { code, senderId, ca };
   } catch (cause) {
-    // It is still unknown whether the code invites a runner. So also report a configuration that a runner could not
-    // use, because that check needs no gateway and has its own exit code.
+    // The check of the code has failed, so the code may still be a runner's. If the configuration would prevent joining
+    // as a runner, report that too, and use its exit code. Checking the configuration needs no gateway.
     await knownRunner(request).catch((problem: unknown) => {
       if (!(problem instanceof CommandError)) throw problem;
       const message = `${(cause as Error).message}\nIf the code invites a runner, also: ${problem.message}`;
@@ -89,7 +89,8 @@ export async function joinAsSender(
   if (paired === undefined) throw refusal(gateway, status, said);
   const isReplaced = stored === undefined && existsSync(tokenFile);
   if (ca !== undefined) writeWhole(caFile, ca);
-  // Do not rename the pending file, because a concurrent `join` may have written its own token there.
+  // Write the token again instead of renaming the pending file, because a concurrent `join` may have written its own
+  // token to that file.
   writeWhole(tokenFile, `${token}\n`);
   rmSync(pendingFile, { force: true });
 

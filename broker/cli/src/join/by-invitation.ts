@@ -90,8 +90,8 @@ function connectUrl(gateway: URL): string {
 }
 
 /**
- * Advises how to allow a store outside the gateway. The host's owner must decide that, because a gateway could name any
- * address in this network.
+ * Advises adding the gateway's object store to `allow_stores`, if it has another address than the gateway. `join` does
+ * not add it itself, because a gateway could name any address in the host's private network.
  */
 function storeAdvice({ origin }: URL, { filesAt }: Paired): string | undefined {
   if (filesAt === null || filesAt === origin || !URL.canParse(filesAt)) return undefined;

@@ -16,7 +16,8 @@ export type Decision = Exclude<Polled, { kind: 'pending' | 'slowDown' }>;
 const SLOW_DOWN_MS = 5_000;
 
 /**
- * Polls until there is a decision. The last poll follows the expiry, because a last-second approval is still delivered.
+ * Polls until there is a decision. It polls once more after the request has expired, because the platform still
+ * delivers an approval that was given at the last second.
  */
 export async function awaitDecision(
   grant: Pick<Grant, 'intervalMs' | 'expiresAt'>,

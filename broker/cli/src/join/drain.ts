@@ -15,12 +15,16 @@ import { count } from '../terminal/amounts.js';
 import { printNotice } from '../terminal/terminal.js';
 
 const POLL_MS = 100;
-/** The pause of `leave` ends this long after the drain's deadline, so that a killed `leave` leaves no endless pause. */
+/**
+ * The pause that `leave` sets expires this long after the drain's deadline, so that the host does not stay paused if
+ * `leave` is killed.
+ */
 const PAUSE_MARGIN_MS = 30_000;
 
 /**
- * Pauses the host, waits up to `limitSec` for the gateway's jobs and model requests, runs `work` and resumes. A reload
- * cannot do the draining, because it would restart the executors without the gateway's stores and CA.
+ * Pauses the host, waits up to `limitSec` for the gateway's jobs and model requests, runs `work` and resumes. The wait
+ * cannot be left to the reload that removes the bridge, because that reload also restarts the executors without the
+ * gateway's object stores and CA, which the remaining jobs need.
  */
 export async function whileDrained<T>(stateDir: string, limitSec: number, work: () => Promise<T>): Promise<T> {
   if (!(await readBridgeStatus(stateDir)).alive) return await work();
@@ -38,7 +42,8 @@ export async function whileDrained<T>(stateDir: string, limitSec: number, work: 
       const relayed = model?.active ?? 0;
       if (!alive || stuck || (paused && jobs.length + relayed === 0)) break;
       const running = jobs.filter(({ ending }) => !ending).length;
-      // Write the deadline to the pause file at each poll, because a new pause by the owner replaces that file.
+      // If the pause suspends running jobs, write the deadline to the pause file, so that the bridge lets the gateway's
+      // jobs run until then. Do so at each poll, because a new pause by the owner replaces that file.
       if (running > 0 && readGate(stateDir).holdsRunning) writeLeavesBy(stateDir, new Date(deadline).toISOString());
       if (isAnnounced || running + relayed === 0) continue;
       const left = running > 0 ? count(running, 'job') : count(relayed, 'model request');
@@ -53,7 +58,10 @@ export async function whileDrained<T>(stateDir: string, limitSec: number, work: 
   }
 }
 
-/** Ends the pause that `leave` has set. The owner's own pause stays, and suspends the gateway's jobs again. */
+/**
+ * Ends the pause if `leave` has set it. If it is the owner's pause, this removes only the drain's deadline, so that the
+ * pause can suspend the gateway's jobs again.
+ */
 function restorePause(stateDir: string): void {
   if (readGate(stateDir).note === LEAVE_NOTE) writePause(stateDir, null);
   else writeLeavesBy(stateDir, undefined);

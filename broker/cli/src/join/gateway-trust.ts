@@ -11,8 +11,9 @@ export type GatewayTrust =
 const PLAIN_URL = /^wss?:\/\/[!-[\]-~]{1,2000}$/i;
 
 /**
- * A gateway is the platform's own if it has the platform's host name or one below it. A sibling is foreign: in a shared
- * domain such as `co.uk` or `duckdns.org` it has another owner.
+ * Classifies the gateway that a platform names. It is `own` if it has the platform's host name or a subdomain of it, or
+ * if both are on loopback. A sibling domain is `foreign`, because under a shared parent such as `co.uk` or
+ * `duckdns.org` it has another owner.
  */
 export function trustOf(platform: URL, gatewayUrl: string): GatewayTrust {
   if (gatewayUrl === '') return { kind: 'unusable', why: 'no gateway' };
@@ -21,8 +22,8 @@ export function trustOf(platform: URL, gatewayUrl: string): GatewayTrust {
     return { kind: 'unusable', why: 'a gateway without a valid wss:// address' };
   }
   const isLocal = isLoopback(platform.hostname) && isLoopback(url.hostname);
-  // Refuse ws:// unless platform and gateway are both on loopback. It needs `insecure_dev`, which lets transfers reach
-  // loopback addresses and makes the sandbox optional.
+  // Refuse ws:// unless platform and gateway are both on loopback. A ws:// gateway needs the setting `insecure_dev`,
+  // which also lets transfers reach loopback addresses and makes the sandbox optional.
   if (url.protocol === 'ws:' && !isLocal) return { kind: 'unusable', why: `the unencrypted gateway ${url.origin}` };
   const [domain, name] = [hostNameOf(platform), hostNameOf(url)];
   const isBelow = isIP(domain) === 0 && domain.includes('.') && name.endsWith(`.${domain}`);

@@ -139,7 +139,8 @@ async function start({ places, say }: JoinRequest, { platform }: Joined, isChang
   }
   const host = await runningUp({ stateDir });
   if (!isChanged && troubles.some(({ code }) => code === 'bridge_revoked')) {
-    // Restart the bridge, because a revoked one waits minutes before it reconnects, and a reload would change nothing.
+    // Restart the bridge, because it waits minutes before reconnecting once the gateway has revoked its device. A
+    // reload would not restart it, since the configuration is unchanged.
     await askUp(stateDir, host.up, { type: 'restart', name: 'bridge', patience: patienceOf({}) });
     say('The host is already running, and reconnects now.');
   } else if (platform !== null && running.config === file) {

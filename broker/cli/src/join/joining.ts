@@ -19,7 +19,7 @@ export interface JoinRequest {
   readonly say: (text: string) => void;
 }
 
-/** A pairing that is yet to be configured. */
+/** The result of a successful pairing, which `join` then writes to the configuration. */
 export interface Joined {
   readonly deviceId: string;
   /** Null for a host that is already configured, because a platform does not report the organisation again. */
@@ -48,7 +48,7 @@ export interface PlatformDevice {
   readonly caFile: string | undefined;
 }
 
-/** Returns the device that `[bridge]` names, or undefined unless a platform has paired it. */
+/** Returns the device that `[bridge]` names if a ReelBolt platform has paired it, and otherwise undefined. */
 export function platformDeviceOf(bridge: Bridge): PlatformDevice | undefined {
   const { platform_url: url, device_id: deviceId, gateway: gatewayUrl, device_key: keyFile, ca_file: caFile } = bridge;
   if (url === undefined || deviceId === undefined || gatewayUrl === undefined || keyFile === undefined)

@@ -38,12 +38,15 @@ interface Left {
   readonly removal: Outcome | null;
 }
 
-/** @throws CommandError notPaired if there is nothing to leave; tryAgain or gatewayUnreachable without `force` */
+/**
+ * @throws CommandError notPaired if there is nothing to leave. Without `force`, it also throws tryAgain or
+ *   gatewayUnreachable if the platform refuses the request or cannot be reached.
+ */
 export async function leave(options: LeaveOptions): Promise<number> {
   const places = hostPaths(options);
   const config = existsSync(places.config) ? await readConfig(places) : undefined;
-  // End an unfinished pairing first, even if the configuration names another gateway, because `join` tells the user to
-  // run `leave` for it.
+  // End an unfinished pairing first, even if the configuration names another gateway. When `join` cannot finish a
+  // pairing, it advises `leave` as the way to undo that pairing.
   const [record] = readRecords(places.config);
   let left = record && (await leaveUnfinished(record, options));
   if (config?.bridge !== undefined) {

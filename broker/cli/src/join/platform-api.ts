@@ -32,7 +32,10 @@ export type Grant = z.infer<typeof Grant>;
 
 const Id = z.string().regex(/^\w[\w.:-]{0,199}$/);
 
-/** The answer that a platform delivers once. `gatewayUrl` is unchecked, and empty if the operator has set none. */
+/**
+ * A platform's approval of a pairing request, which it delivers only once. `gatewayUrl` is not validated, and is empty
+ * if the platform's operator has configured no gateway.
+ */
 export const Approval = z.object({
   deviceId: Id,
   organizationId: Id.catch('unknown'),
@@ -73,7 +76,11 @@ const Started = z.object({
 });
 const Refusal = z.object({ error: z.string().regex(/^[\w ]{1,60}$/) });
 
-/** Opens a request. @returns `paired` if a device has this key already @throws CommandError that says what to do */
+/**
+ * Sends the platform a new pairing request.
+ * @returns the open request, or `paired` if a device has this key already
+ * @throws CommandError that says what to do
+ */
 export async function startPairing(platform: Platform, key: DevicePublicKey, name: string): Promise<Grant | 'paired'> {
   const arch = process.arch === 'x64' ? 'amd64' : process.arch;
   // Convert the key to standard base64, because the platform refuses base64url.
@@ -191,7 +198,10 @@ export async function refreshApproval(
   return { ...approval, gatewayUrl: said?.gatewayUrl || approval.gatewayUrl };
 }
 
-/** Removes the device from its workspace. @throws CommandError if it may still be paired and a retry could help */
+/**
+ * Asks the platform to remove this device.
+ * @throws CommandError if the device may still be paired and a retry could help
+ */
 export async function removeDevice(platform: Platform, keyFile: string, deviceId: string): Promise<Removal> {
   const { ts, nonce } = freshness();
   const emptyBody = createHash('sha256').digest('hex');

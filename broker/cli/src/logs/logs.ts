@@ -91,8 +91,8 @@ export async function logs(options: LogsOptions): Promise<number> {
 }
 
 /**
- * Prints which step the job is, if it is one. It waits only briefly and ignores errors, because the log is needed most
- * when the broker is stuck.
+ * If the job is a step, prints its name and the job that it belongs to. It waits only briefly for the broker and
+ * ignores errors, because the log is needed most when the broker is stuck.
  */
 async function printStepNotice(id: string, options: PathOptions): Promise<void> {
   const { socket } = runningHost(options);

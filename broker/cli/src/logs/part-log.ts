@@ -33,8 +33,8 @@ async function findLoggedParts(stateDir: string, wanted: string, current: readon
 }
 
 /**
- * Returns the components that a line is about. A component's own lines always have `part`, so their other fields are
- * not mistaken for the lists that `up` logs.
+ * Returns the components that a line is about. The fields in `PART_LISTS` are read only from a line without `part`,
+ * which comes from `up`, because a component may log fields of the same names with another meaning.
  */
 function partsOf(event: LoggedEvent): string[] {
   const part = textOf(event['part']);

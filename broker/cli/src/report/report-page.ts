@@ -1,4 +1,4 @@
-/** Renders the daily report as one HTML page, with lanes of jobs, durations, and failures by reason. */
+/** Renders the daily report as one HTML page, with timelines of the jobs, their durations, and failures by reason. */
 import { responsiveLanesSvg, type Span, type Stretch } from '@reelhost/daemon/timeline-lanes';
 import { escapeHtml, legend, timelinePage } from '@reelhost/daemon/timeline-markup';
 import type { JobEntry, OpEntry } from '../client/jobs/history.js';
@@ -6,7 +6,7 @@ import { type IdFormat, shortId } from '../client/jobs/job-ids.js';
 import { assignLanes, type DaySummary, union } from '../core/day-summary.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 
-/** If more jobs run at once, the extra ones share the last lane. */
+/** The maximum number of rows in a timeline. If more jobs run at once, the extra ones share the last row. */
 const MAX_LANES = 12;
 const MAX_ROWS = 30;
 /** A shorter gap between two runs is not drawn, because it is at most about a pixel in the chart of a day. */
