@@ -51,7 +51,7 @@ function minutesIn(text: string): [number, number] | null {
   return fromMinute < 60 && toMinute < 60 && from < DAY && to <= DAY ? [from, to] : null;
 }
 
-/** Whether a moment lies in one of the ranges. No range at all means always. */
+/** Whether a moment lies in one of the ranges. Without any ranges, every moment is work time. */
 export function isWorkTime(hours: readonly WorkHours[], wallMs: number, timeZone: string): boolean {
   const now = minuteOfWeek(wallMs, timeZone);
   return hours.length === 0 || hours.some(({ from, minutes }) => wrap(now - from) < minutes);

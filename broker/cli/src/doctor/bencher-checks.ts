@@ -27,7 +27,7 @@ export async function checkBencher(given: UpConfig, { up }: HostStatus): Promise
       ? skip('runner_key', 'only the running host has the key and the runner name')
       : undefined;
   return [
-    // Report the network checks under the code `bencher`, because the gateway's checks use their usual codes.
+    // Change the network checks' codes, such as `dns`, to `bencher`, so that they differ from the gateway's checks.
     ...server.map((result) => (result.code === 'runner_key' ? (unchecked ?? result) : { ...result, code: 'bencher' })),
     // Ignore errors here, because the `config` check reports wrong arguments.
     ...(executor === undefined

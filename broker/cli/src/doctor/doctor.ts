@@ -47,7 +47,7 @@ export async function doctor(
   const host = await readHostStatus({ ...options, stateDir: actual.stateDir });
   const bencher = await checkBencher(config ?? checkConfig('', paths), host);
   const ffmpeg = executorOf(config, 'ffmpeg');
-  // Without a configured ffmpeg executor, check with the GPU enabled, as on the host that `run` starts.
+  // If no ffmpeg executor is configured, check with `--gpu local`, which is what a host started on demand uses.
   const ffmpegArgs = ffmpeg?.args ?? ['--gpu', 'local'];
   const executors = await checkExecutors(ffmpeg?.env ?? process.env, executorOf(config, 'remotion'), ffmpegArgs);
   const wsl = readWslFacts(actual.stateDir);
@@ -103,7 +103,7 @@ export async function doctor(
   return bad.length === 0 ? ExitCode.done : ExitCode.doctorFailed;
 }
 
-/** Makes the ffmpeg executor recheck its fault, because the owner may just have fixed it. */
+/** If the ffmpeg executor reports a fault, makes it test ffmpeg again, because the owner may just have fixed that. */
 async function retryFfmpeg({ socket, stateDir }: HostPaths): Promise<void> {
   await askBroker(socket, ANSWER_WITHIN_MS, async (client) => {
     const [fault] = await readFfmpegFaults(client);
@@ -142,7 +142,8 @@ async function checkLogout({ up }: HostStatus, service: ServiceChecks): Promise<
   const end = service.warnsOfLogout ? undefined : await logoutEnd(up?.alive === true ? up.pid : process.pid);
   if (end === undefined) return [];
   const message = up?.alive === true ? end.message : 'a host that you start from here ends when you log out';
-  // The owner of a desktop may want the host to end at logout, so this must not fail `--strict`.
+  // Report a skip, not a warning that would fail `--strict`, because a desktop's owner may want the host to end at
+  // logout.
   return [{ ...skip('logout', message), fix: end.fix }];
 }
 

@@ -48,7 +48,7 @@ export async function checkBroker({ stateDir, socket }: HostPaths): Promise<Chec
     { code: 'socket', causes: /./, pass: () => pass('socket', socket) },
   ];
   if (refusal?.code === UNANSWERED) return checks.map(({ code }) => skip(code, `the broker was ${refusal.reason}`));
-  // A program that cannot even be loaded reports no error code, and fails the first check.
+  // If the broker program cannot even be loaded, its error has no code and matches no check. Fail the first check then.
   const first = refusal === null ? checks.length : checks.findIndex(({ causes }) => causes.test(refusal.code));
   const failed = Math.max(0, first);
   return Promise.all(
@@ -72,7 +72,10 @@ async function checkDisk(stateDir: string): Promise<CheckResult> {
   return usableBytes < LOW_DISK_BYTES ? warn('state_dir', found, hint) : pass('state_dir', found);
 }
 
-/** Checks the limits on open files and processes. Node raises its soft limits itself, and its children inherit them. */
+/**
+ * Checks the limits on open files and processes. It reads this process's soft limits instead of the shell's, because
+ * Node raises the one on open files at its start, and its children inherit that.
+ */
 export function checkLimits(): CheckResult {
   const { userLimits } = process.report.getReport() as { userLimits?: Fields };
   const limitOf = (name: string): unknown => fieldsOf(fieldsOf(userLimits)[name])['soft'] ?? 'unlimited';

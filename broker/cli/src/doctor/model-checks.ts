@@ -3,7 +3,7 @@ import type { BridgeStatus } from '../client/state-dir/bridge-status.js';
 import type { UpConfig } from '../config/config.js';
 import { flagsOfPart } from './network-checks.js';
 
-/** Asks the server of `[model]` for its models; empty without that table. */
+/** Checks the `[model]` server by requesting its list of models. Returns no results unless `[model]` is enabled. */
 export async function checkModel(config: UpConfig | undefined, bridge?: BridgeStatus): Promise<CheckResult[]> {
   if (config?.model?.enabled !== true) return [];
   if (config.bridge?.enabled !== true) {

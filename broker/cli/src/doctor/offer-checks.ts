@@ -31,7 +31,10 @@ export function checkOffers(config: UpConfig | undefined, host: HostStatus): Che
   ];
 }
 
-/** Warns if a pool worker's tasks have inputs while its cache is off by default. An explicit `max_gib = 0` is fine. */
+/**
+ * Warns if a pool worker offers tasks with input files, but does not set `[cache] max_gib`. Its source cache is then
+ * off, so every job downloads its inputs again. An explicit `max_gib = 0` gets no warning.
+ */
 function checkCache(config: UpConfig): CheckResult[] {
   const tasks = offersOf(config).flatMap(({ task, inputs = [] }) => (inputs.length > 0 ? [task] : []));
   if (tasks.length === 0 || config.bridge?.pool_credential_file === undefined || config.cache?.max_gib !== undefined)

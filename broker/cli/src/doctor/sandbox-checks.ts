@@ -23,7 +23,10 @@ async function trySandbox({ name }: TaskConfig, config: UpConfig): Promise<Check
   return plan && checkSandbox(plan.args.slice(LEADING_WORDS), plan.env, plan.workingDir);
 }
 
-/** Suggests a sandbox. This is no warning, because `doctor --strict` must accept a task without the `sandbox` key. */
+/**
+ * Suggests a sandbox for a task that is offered to a gateway or used by a watch. The result is a skip, not a warning,
+ * because `doctor --strict` must accept a task without the `sandbox` key.
+ */
 function suggestSandbox({ name, sandbox, offer, gateway }: TaskConfig, { watch }: UpConfig): CheckResult | undefined {
   const isWatched = watch.some(({ task }) => task === name);
   if (sandbox === false || gateway !== undefined || !(offer === true || isWatched)) return undefined;

@@ -2,8 +2,9 @@
  * Tries each gateway that this host sends work to, with the address, the CA and the token that a job would use. It only
  * reads, and it sends a token only where a job would send it.
  *
- * Unless the token is known to be a sender's, only the gateway's refusal fails the check. Scripts rely on `doctor`
- * passing with the internal token while the gateway is unavailable, or while only the service can read the token.
+ * With a sender's token, every problem fails the check. With any other token, such as the gateway's internal one, only
+ * a 401 fails it, and other problems skip it. That is because scripts rely on `doctor` passing while the gateway is
+ * unavailable, or while only the host's service can read the token file.
  */
 import { readCaFile } from '@reelhost/daemon/extra-ca';
 import { type CheckResult, fail, pass, skip } from '@reelhost/daemon/host-check';
@@ -16,7 +17,8 @@ import { HOW_TO_JOIN, joinedGateways, storedCredential } from '../config/sender-
 const CODE = 'sender';
 const ANSWER_WITHIN_MS = 8_000;
 /**
- * The path of a job that does not exist. Every gateway has this route, and says `job_not_found` only to a valid token.
+ * The path of a job that does not exist, which is requested to test an internal token. Gateways of all versions have
+ * this route, and reply `job_not_found` only if the token is valid.
  */
 const NO_JOB = '/jobs/00000000-0000-0000-0000-000000000000';
 const REJOIN = `if this host is a sender, ${HOW_TO_JOIN}`;

@@ -4,7 +4,10 @@ import { type CheckResult, pass, warn } from '@reelhost/daemon/host-check';
 import { peerLookupProblem } from '@reelhost/daemon/internal';
 import { OWNER_SOCKET_SUFFIX } from '@reelhost/protocol/internal';
 
-/** Returns no result for a private socket. The configured `brokerArgs` show whether a stopped host would share it. */
+/**
+ * Checks that the user of a connection can be looked up, if the socket is shared now or the configured `brokerArgs`
+ * would share it. Returns no result for a private socket.
+ */
 export async function checkSharedSocket(socket: string, brokerArgs: readonly string[] = []): Promise<CheckResult[]> {
   const isSharedNow = existsSync(socket) && ((statSync(socket, { throwIfNoEntry: false })?.mode ?? 0) & 0o022) !== 0;
   if (!isSharedNow && !/--socket-mode[ =]0660/.test(brokerArgs.join(' '))) return [];

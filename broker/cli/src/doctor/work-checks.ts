@@ -14,7 +14,7 @@ export function checkWork(config: UpConfig | undefined, host: HostStatus): Check
   return [...checkWatchedFolders(config), ...unlessInJob([...checkWatchEncoder(config, host), ...scripts])];
 }
 
-/** Warns of watched folders that do not exist. A watch would wait for such a folder, although it may be mistyped. */
+/** Warns of watched folders that do not exist. A watch waits for its folder to appear, so a typo would go unnoticed. */
 function checkWatchedFolders({ watch }: UpConfig): CheckResult[] {
   const folders = watch.map(({ folder }) => folder).filter((folder) => !existsSync(folder));
   return folders.map((folder) => warn('watch', `${folder} does not exist`, 'create it, or mount its disk'));

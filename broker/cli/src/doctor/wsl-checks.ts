@@ -10,7 +10,7 @@ import { nearestFolder } from '@reelhost/daemon/private-folder';
 export interface WslFacts {
   /** The kernel's release, as `uname -r` prints it. */
   readonly kernel: string;
-  /** The name of the WSL distribution. It comes from a variable that services do not get. */
+  /** The name of the WSL distribution, from `WSL_DISTRO_NAME`. Undefined in a service, which lacks that variable. */
   readonly distribution: string | undefined;
   readonly hasSystemd: boolean;
   readonly hasKeepAlive: boolean;

@@ -7,11 +7,12 @@ import { hostTimeZone } from '../config/time-zone.js';
 import { ZONE_RULES_FIX, zoneRulesFault } from '../config/zone-rules.js';
 
 /**
- * Checks the rules of the host's time zone, and of its schedules' zones.
- * @param running the running host. Without one the schedules are not read, because that could migrate the journal.
+ * Checks that Node and the system agree on the UTC offsets of the host's time zone, and of its schedules' zones.
+ * @param running the running host. Without one the schedules are not read, because that would start a temporary broker,
+ * which could migrate the journal.
  */
 export async function checkTimeZones(running: PathOptions | undefined): Promise<CheckResult> {
-  // A broker that does not answer is reported by another check.
+  // Ignore errors here, because another check reports a broker that does not answer.
   const schedules =
     running === undefined
       ? []

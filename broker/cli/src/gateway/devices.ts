@@ -127,7 +127,10 @@ function causeText({ text, isFault, since }: Cause): string {
   return `${isFault ? 'FAULT: ' : ''}${text} since ${when(since)}`;
 }
 
-/** Returns the lines for what does not fit the table, such as a second cause, a pause's end or the owner's note. */
+/**
+ * Returns lines about why a device takes no work, for the details that the table omits: further reasons, the end of a
+ * pause, or the owner's note.
+ */
 function detailsOf({ name, deviceId, connected, causes = [] }: Device): string[] {
   return causes.flatMap((cause, at) => {
     const { until, note } = cause;

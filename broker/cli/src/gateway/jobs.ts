@@ -60,7 +60,10 @@ async function queryOf(options: GatewayJobsOptions): Promise<Query> {
   return query;
 }
 
-/** Checks that the gateway knows the `task` filter. Gateways reject unknown filters, but ignore empty known ones. */
+/**
+ * Checks that the gateway knows the `task` filter, by listing jobs with an empty one. A gateway that is too old rejects
+ * the unknown filter, while a newer one ignores it because it is empty.
+ */
 async function requireTaskFilter(location: GatewayLocation): Promise<void> {
   await askGateway(location, 'GET', '/jobs?limit=1&task=').catch((error: unknown) => {
     if (!(error instanceof CommandError && error.cause === 'bad_request')) throw error;

@@ -4,7 +4,10 @@ import { print, printJson } from '../terminal/terminal.js';
 import { findDevice } from './devices.js';
 import { askGateway, type GatewayLocation } from './owner-access.js';
 
-/** @param wanted a key (`pool:NAME`), a pool worker's name, or a joined host's name or the beginning of its id */
+/**
+ * Returns the gateway's key for a runner: `pool:NAME` or `device:ID`.
+ * @param wanted such a key, a pool worker's name, or a device's name or the beginning of its id
+ */
 export async function runnerKeyOf(wanted: string, location: GatewayLocation): Promise<string> {
   if (wanted === '') throw new CommandError(ExitCode.usage, 'the name of the runner is empty');
   if (/^(?:device|pool):/.test(wanted)) return wanted;

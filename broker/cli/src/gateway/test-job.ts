@@ -14,8 +14,8 @@ const START_TIMEOUT_SEC = 10;
 const ENCODE_TIMEOUT_SEC = 12;
 const TRANSFER_TIMEOUT_SEC = 12;
 /**
- * How long to wait for an op's result. The first op may have to wait while an executor leaves standby and repeats its
- * probes.
+ * How long to wait for an op's result. The first op may have to wait while the runner starts an executor from standby,
+ * which repeats its startup checks.
  */
 const OP_ANSWER_WITHIN_MS = 75_000;
 const MAX_FILE_BYTES = 1024 ** 2;
@@ -51,10 +51,10 @@ export async function testJob(options: GatewayLocation & { org?: string; json?: 
     abandonAfterSec: ABANDON_AFTER_SEC,
     ...(await routeOf(options)),
   });
-  // If the cancel fails, the gateway abandons the job.
+  // Ignore a failure to cancel, because the gateway ends the job by itself after `ABANDON_AFTER_SEC`.
   const cancel = (): Promise<unknown> => askGateway(options, 'DELETE', `/jobs/${id}`).catch(() => undefined);
   const encoded = encode(id, options);
-  // Cancelling the job also ends the pending request to the gateway.
+  // On Ctrl-C, cancel the job. The gateway then answers the request that `encode` is waiting for.
   const interrupt = interruptSignal({ until: encoded, abortsAtShutdown: true });
   interrupt.addEventListener('abort', cancel);
   try {
@@ -80,8 +80,8 @@ export async function testJob(options: GatewayLocation & { org?: string; json?: 
 }
 
 /**
- * Chooses the job's target and organisation. Without `--org`, it takes those of the runner that is most ready to
- * encode, so that the job either runs or reports what blocks it.
+ * Chooses the job's target and organisation. Without `--org`, it takes those of a connected runner, preferably one that
+ * has ffmpeg and is `online`, so that the job either runs or reports what blocks it.
  */
 async function routeOf(options: GatewayLocation & { org?: string }): Promise<Route> {
   if (options.org !== undefined) return { target: 'OrgRunner', orgId: options.org };

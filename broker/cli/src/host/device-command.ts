@@ -24,7 +24,9 @@ export async function deviceInit(options: { out?: string; json?: boolean }): Pro
   return ExitCode.done;
 }
 
-/** Shows what the gateway must know of this device, to register it again or to compare. */
+/**
+ * Prints the device's id and public key, so that the owner can register them again or compare them with the gateway's.
+ */
 export async function deviceShow(options: { config?: string; json?: boolean }): Promise<number> {
   const paths = hostPaths(options);
   const isConfigured = options.config !== undefined || existsSync(paths.config);

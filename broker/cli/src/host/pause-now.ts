@@ -38,7 +38,8 @@ const HOST_IS_STOPPING = 'The host is stopping, so it suspends nothing. "reelhos
 const BRIDGE_IS_DOWN = "The bridge is down. Unless it is back within 45 s, the gateway's jobs expire.";
 
 /**
- * This text mentions only jobs, because programs that they have started through a daemon such as Docker may still run.
+ * The message for a host on which no job runs. It does not say that nothing runs, because programs that jobs have
+ * started through a daemon such as Docker may still run.
  */
 export const NO_JOB_RUNS = 'No job runs now.';
 
@@ -65,7 +66,10 @@ export interface PauseEffect {
   readonly notSuspended: readonly NamedJob[];
   /** Jobs that were handed back to their gateway. */
   readonly handedBack: readonly NamedJob[];
-  /** Jobs that the pause has failed: Bencher's, and those of a gateway that had no time left for a pause. */
+  /**
+   * Jobs that have failed because of the pause: Bencher's jobs, and a gateway's jobs that reached their session's time
+   * limit when the pause suspended them.
+   */
   readonly failed: readonly NamedJob[];
   /** How many relayed model requests the pause has ended. It can miss one that the bridge had not yet reported. */
   readonly abortedModelRequests: number;
@@ -182,7 +186,10 @@ export function effectOf(
   };
 }
 
-/** Drops `isReplayed` from a job. A Remotion session keeps it, because its time limits in a pause depend on it. */
+/**
+ * Returns a gateway's or Bencher's job as `PauseEffect` lists it, without `isReplayed`. A Remotion session keeps that
+ * field, because `describePauseLimits` needs it to choose its text.
+ */
 function listed({ isReplayed, ...job }: NamedJob): NamedJob {
   return { ...job, ...(isReplayed && job.staysInPause && { isReplayed }) };
 }
@@ -198,9 +205,7 @@ function named({ id, from, what, name, ops, suspended, currentSteps }: JobEntry)
   return { id, from, ...title, ...(reason && { reason }) };
 }
 
-/**
- * Describes the effect. `until` is the end of the pause, if any, and `isStopping` says whether the host is stopping.
- */
+/** Returns the lines that say what `pause --now` has done. `until` is the end of the pause, if any. */
 export function describeEffect(
   effect: PauseEffect,
   isWaiting: boolean,

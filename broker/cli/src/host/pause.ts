@@ -47,7 +47,10 @@ interface Answer extends Partial<PauseEffect> {
   readonly until: string | null;
   /** Jobs that have begun and not ended. With `--now`, suspended ones do not count. */
   readonly running?: number;
-  /** How many scripts only wait for jobs that the pause keeps queued, if any. `running` leaves them out. */
+  /**
+   * The number of scripts that are idle because they wait for jobs which the pause keeps queued. `running` does not
+   * count them. The field is absent if there are none.
+   */
   readonly heldScripts?: number;
   /**
    * The number of queued jobs that may start despite the pause, because a running script needs them. The field is
@@ -175,7 +178,8 @@ async function workflowLines({ stateDir }: RunningHost): Promise<string[]> {
 }
 
 /**
- * Describes how long each Remotion session can last in the pause. `pause --now` says that in its list of jobs instead.
+ * Describes by when the owner must resume for each Remotion session to survive the pause. `pause --now` does not call
+ * this, because its list of jobs includes those deadlines.
  */
 async function sessionLines({ stateDir }: RunningHost, gate: WorkGate): Promise<string[]> {
   return limitedBy(gate, await readRemoteJobs(stateDir)).map(

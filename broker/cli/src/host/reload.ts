@@ -89,7 +89,10 @@ async function change(request: UpRequest, options: ChangeOptions): Promise<numbe
   return left.some(({ state }) => state === 'failed') ? ExitCode.unhealthy : ExitCode.done;
 }
 
-/** Names the edits that a reload does not apply. */
+/**
+ * Warns of edits that a reload does not apply: changed scripts of running executors, and configuration tables that a
+ * host started on demand ignores.
+ */
 async function warnOfIgnoredEdits(stateDir: string): Promise<void> {
   const up = readUpStatus(stateDir);
   if (up === null) return;
@@ -104,8 +107,9 @@ function consequenceLines(request: UpRequest, remote: readonly BridgeJob[], stat
 }
 
 /**
- * Explains that jobs sent to a fleet delay a task's restart. Such a job counts as running while it waits for a runner,
- * and with a wrong label it waits for ever.
+ * Returns notices for each restarting task whose jobs were sent to a gateway, because the restart waits for them. Such
+ * a job counts as running even while it waits for a runner, which is for ever if no runner has the label that it
+ * requires.
  */
 async function sentJobLines(restarted: readonly string[], socket: string): Promise<string[]> {
   const answer = await askBroker(socket, ANSWER_WITHIN_MS, (client) => inspect(client, 'runtimes')).catch(() => null);
@@ -134,15 +138,16 @@ async function unsettled(names: readonly string[], stateDir: string, socket: str
     .flatMap((part) => {
       const own = runtimes.filter(({ name, runtime_id }) => (name || runtime_id) === part.executor);
       const isReady = part.executor === undefined ? answer !== null : isConnected(part, { connected });
-      // Wait for a resident executor's first start only if the host may work, because it does not start in a pause.
+      // Count a resident executor that waits for its first start as pending, except during a pause, in which it does
+      // not start.
       const isQueued = awaitsFirstStart(part, { connected }) && readGate(stateDir).isOpen;
       return stateOf(part, isReady, faultOf(own), isQueued) ?? [];
     });
 }
 
 /**
- * Returns why a built-in executor takes no work. Remotion keeps its task registered without a container engine, and
- * gives the reason in that task's attributes.
+ * Returns why a built-in executor takes no work. If the Remotion executor cannot run containers, it reports no fault,
+ * but keeps its task registered and gives the reason in that task's attribute `containerReason`.
  */
 function faultOf(runtimes: readonly RuntimeView[]): string | undefined {
   const tasks = runtimes.flatMap((runtime) => Object.values(readExecutor(runtime).tasks));

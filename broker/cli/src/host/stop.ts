@@ -123,7 +123,8 @@ interface LocalJobs {
 /** Classifies the local jobs by what the stop does to them. Returns null if the broker cannot list them. */
 async function localJobs(host: PathOptions, up: UpStatus, patience: Patience): Promise<LocalJobs | null> {
   if (patience === 'none') return { awaited: 0, limited: 0 };
-  // Do not wait for a restarting broker, which would delay the stop just for a message. `up` waits for it itself.
+  // Do not wait for a restarting broker, because these counts are only reported and should not delay the stop. `up`
+  // still waits for that broker, to learn which jobs must finish.
   const broker = await askWhatRuns({ ...host, brokerWithinMs: 0 }).catch((error: unknown) => {
     if (error instanceof CommandError) return null;
     throw error;

@@ -28,8 +28,8 @@ export interface PresentPart extends PlannedPart {
 }
 
 /**
- * The serial number of a query to the broker. A phase keeps the number of its first query in `since`, and ignores the
- * replies to earlier queries.
+ * The serial number of a query, in which the driver sends the broker its policy and may then read its running jobs. A
+ * phase keeps the number of its first query in `since`, and ignores the replies to earlier queries.
  */
 export type Revision = number;
 
@@ -67,9 +67,9 @@ export interface HostState {
   readonly unstarted: Set<string>;
   /** The jobs that the stop no longer waits for, because they wait for another job that cannot start in time. */
   readonly abandoned: Set<string>;
-  /** The stop has seen a job with steps. */
+  /** A job with steps has run during the host's stop. Its next step may need any executor. */
   hasSeenSteps: boolean;
-  /** The stop has seen a stalled job; see `RunningJob.stalled`. */
+  /** The host's stop has waited for a job with `RunningJob.stalled`, which a restarted executor may unblock. */
   hasSeenStall: boolean;
   /** The revision of the latest query to the broker. */
   asked: Revision;
@@ -87,7 +87,7 @@ export interface RunningJob {
   readonly repeatable: boolean;
   /** The ids of the running jobs that wait for this job. Absent if there are none, or if this job is a step. */
   readonly awaitedBy?: readonly string[];
-  /** The job waits for an independent job that has no executor, or whose start time has not come. */
+  /** The job waits for another job, not one of its steps, that has no executor or whose start time has not come. */
   readonly stalled?: true;
 }
 
@@ -125,7 +125,10 @@ export type HostInput =
   /** May follow the effect `checkSteps`: the stop no longer waits for this job. */
   | { readonly type: 'waitAbandoned'; readonly jobId: string };
 
-/** What the driver has to do, in the order returned. The driver also keeps the current state's policy in force. */
+/**
+ * What the driver has to do, in the order returned. Apart from these effects, the driver derives the broker's policy
+ * from the current state, and keeps it in force.
+ */
 export type HostEffect =
   | { readonly type: 'start' | 'wake' | 'stop' | 'forget'; readonly name: string }
   /**

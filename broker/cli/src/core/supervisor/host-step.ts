@@ -142,8 +142,8 @@ function nextDeparture(step: Step, name: string, departure: Departure): Departur
       return host.tried < departure.since ? departure : stop(step, name);
     case 'stopping':
       if (input.type !== 'partsStopped' || !input.names.has(name)) return departure;
-      // Release a resident executor's hold before its successor starts. Its tasks stay registered until then, and would
-      // make the successor look loaded.
+      // Release a resident executor's hold before its successor starts. The broker keeps the old process's tasks
+      // registered as long as the hold exists, so the successor would seem to be loaded already.
       return part?.resident === undefined ? { phase: 'awaitingSuccessor' } : { phase: 'releasing', since: ask(host) };
     case 'releasing':
       return host.tried < departure.since ? departure : { phase: 'awaitingSuccessor' };
@@ -162,13 +162,14 @@ function isDrained(step: Step, part: PresentPart, wait: Wait): boolean {
   if (!isLiveExecutor(host, part)) return true;
   if (wait.patience === 'none') return host.tried >= wait.since;
   if (input.type !== 'snapshotTaken' || awaitedJobs(step, [part], wait)?.length !== 0) return false;
-  // A host must be able to stop even if a full disk keeps the policy from being written.
+  // Wait until the policy is in force, because the broker may give the executor new jobs until then. A stopping host
+  // skips this wait, because a full disk may keep the policy from ever being written.
   return input.snapshot.isInForce || host.phase.name !== 'running';
 }
 
 /**
- * Whether the replacement of a departed component may start now. While the host stops, it starts only if the stop or
- * the jobs that it waits for may need it.
+ * Whether the successor of a component that has exited may start now. While the host stops, only the broker is
+ * restarted, and executors that a running job may need for a step or for another job that it waits for.
  */
 function mayBeReplaced(step: Step, successor: PlannedPart | undefined): boolean {
   const { phase, hasSeenSteps, hasSeenStall } = step.host;
@@ -178,7 +179,7 @@ function mayBeReplaced(step: Step, successor: PlannedPart | undefined): boolean 
   return successor !== undefined && mayStart(step.host, successor) && (hasSeenSteps || hasSeenStall);
 }
 
-/** Starts and stops components for an accepted plan. One whose process would be the same keeps running. */
+/** Starts, restarts and stops components for an accepted plan. Unaffected components keep running. */
 function followPlan(step: Step, { restarted, stopped }: PartChanges): void {
   const { host, parts, effects } = step;
   host.isPlanOnTrial = false;
@@ -201,8 +202,8 @@ function beginStop({ host, effects }: Step, patience: Patience): void {
 }
 
 /**
- * Publishes which jobs the host's stop and each draining component wait for, and makes sure that those jobs get the
- * executors which they need.
+ * Handles a snapshot of the running jobs. It publishes which jobs the host's stop and each draining component wait for,
+ * wakes a draining executor that still has jobs, and stops busy executors whose jobs may all be interrupted.
  */
 function followJobs(step: Step, { jobs: running, roots }: Snapshot): void {
   const { host, parts, effects } = step;
@@ -220,7 +221,8 @@ function followJobs(step: Step, { jobs: running, roots }: Snapshot): void {
     if (part.kind === 'executor') showWait(step, part.name, awaitedJobs(step, [part], phase) ?? []);
   host.hasSeenStall ||= jobs.some(({ stalled }) => stalled);
   host.hasSeenSteps ||= roots.some(({ hasSteps }) => hasSteps);
-  // Stop a busy executor now if the host's stop waits for none of its jobs, so that its `stop_sec` begins to run.
+  // Stop a busy executor now if all its jobs may be interrupted, so that the `stop_sec` which they get to end starts
+  // now, and not after the other executors' jobs have finished.
   const mayInterrupt = ({ jobId, repeatable, awaitedBy }: RunningJob): boolean =>
     repeatable &&
     awaitedBy === undefined &&

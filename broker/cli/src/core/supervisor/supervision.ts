@@ -46,7 +46,7 @@ const RETRY_GIVEN_UP_MS = 120_000;
 
 /**
  * Adapts a policy so that a watch or a user's executor that cannot work yet (exit code 78) is retried later. Built-in
- * executors report a fault instead of exiting.
+ * executors do not need this, because they report a fault instead of exiting.
  */
 export function policyForExecutors(policy: RestartPolicy): RestartPolicy {
   const { badConfig } = ExitCode;
@@ -66,7 +66,7 @@ export interface WorkAtExit {
   readonly inJob?: boolean;
   /** The process had finished at least one job. */
   readonly hasWorked?: boolean;
-  /** The process that all tasks share has received a stop signal. A job of any of the tasks may have sent it. */
+  /** The process that runs all command tasks got a stop signal that `up` did not send, possibly from a job. */
   readonly isSignalled?: boolean;
 }
 
@@ -78,7 +78,10 @@ interface History {
   readonly lastExit: PartExit | null;
   /** The component's last process has crashed, and no later one has connected to the broker. */
   readonly hasCrashed: boolean;
-  /** Why the component was given up, if it is still retried. It counts as given up until a retry connects. */
+  /**
+   * Why a resident executor was given up. Such an executor is still retried, but counts as given up until a new process
+   * connects to the broker.
+   */
   readonly givenUpFor?: string | undefined;
 }
 
@@ -279,7 +282,8 @@ function failed(history: History, reason: string, now: number, before: readonly 
 }
 
 /**
- * Gives a resident executor up, but schedules a retry: a model often fails only while another program fills the GPU.
+ * Gives a resident executor up, but schedules a retry, because the cause is often temporary: its model may fail to load
+ * only while another program fills the GPU's memory.
  */
 function failedForNow(
   history: History,
