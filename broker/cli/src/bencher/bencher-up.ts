@@ -12,7 +12,7 @@ import { checkParts } from '../up/plan/part-check.js';
 import { planParts } from '../up/plan/plan.js';
 import { upWith } from '../up/up.js';
 
-/** The flags that are not listed here are the keys of `[bencher]` in camel case. */
+/** The flags of `bencher up`. Each flag that is not listed here sets a key of `[bencher]`, and is in camel case. */
 export type BencherUpFlags = PathOptions & {
   key?: string;
   check?: boolean;
@@ -25,7 +25,7 @@ const COMMAND = 'reelhost bencher up';
 /** Runs until stopped. `notes` are printed first. @returns the exit code */
 export async function bencherUp(flags: BencherUpFlags, notes: readonly string[]): Promise<number> {
   if (flags.key !== undefined) {
-    // Hide the key from the process list, in which the title replaces the arguments.
+    // Set the process title, which replaces the arguments in the process list and so hides the key.
     process.title = COMMAND;
     process.env['BENCHER_RUNNER_KEY'] = flags.key;
     printNotice('warning: --key shows in the process list and the shell history; use --key-file or BENCHER_RUNNER_KEY');

@@ -24,7 +24,10 @@ export interface EarlyEnd {
   readonly fix: string;
 }
 
-/** sd_booted(3) checks for this folder. A container may see its machine's control groups, but not this folder. */
+/**
+ * The folder that exists only if systemd is running; see sd_booted(3). Control groups are no proof of that, because a
+ * container without systemd may see those of its machine.
+ */
 const BOOTED = '/run/systemd/system';
 /** The timeout of a `systemctl` query, so that an unresponsive systemd does not hold up the command for long. */
 const ANSWER_WITHIN_MS = 3_000;
@@ -55,7 +58,7 @@ export async function logoutEnd(pid: number): Promise<EarlyEnd | undefined> {
 
 /** Finds the unit in the text of `/proc/PID/cgroup`. Like systemd, it takes the first group that is not a slice. */
 export function parseUnit(cgroups: string): ProcessUnit | undefined {
-  // The file may list both cgroup v2 and cgroup v1 paths, although systemd uses only one of them.
+  // Take the cgroup v2 path, or else the cgroup v1 path. The file may list both, but systemd uses only one of them.
   const path = (/^0::(\/.+)$/m.exec(cgroups) ?? /^\d+:name=systemd:(.*)$/m.exec(cgroups))?.[1] ?? '';
   const [outer = '', inner] = path
     .split('/')
@@ -74,7 +77,8 @@ export function endsWithCommand(properties: string, role: 'caller' | 'host', pid
     lines.find((line) => line.startsWith(`${name}=`))?.slice(name.length + 1);
   const kills = get('KillMode') === 'control-group' || get('KillMode') === 'mixed';
   if (!kills || get('RemainAfterExit') !== 'no' || get('ExitType') === 'cgroup') return false;
-  // The command is the unit's main process. A unit without a `Type` counts as `simple`, and so ends with that process.
+  // Unless it has `Type=forking`, a unit ends when its main process exits. If this process is the main process, that
+  // kills a host that it has started, but does no harm if it is the host itself.
   if (get('MainPID') === String(pid)) return role === 'caller' && get('Type') !== 'forking';
   return get('Type') === 'oneshot';
 }

@@ -9,9 +9,9 @@ export function enclosingJob(): string | undefined {
 }
 
 /**
- * Adds the state directory and socket of the enclosing job's host, unless a flag names either. The usual environment
- * variables may point to another host, because a queued command inherits them from its submitter, who may have chosen
- * the host with flags.
+ * Adds the state directory and socket of the enclosing job's host, unless a flag names either. `REELHOST_STATE_DIR` and
+ * `TAY_SOCKET_PATH` may point to another host, because a queued command inherits them from its submitter, who may have
+ * overridden them with flags.
  */
 export function withJobHost<Options extends PathOptions>(options: Options): Options {
   const stateDir = process.env['REELHOST_JOB_STATE_DIR'];

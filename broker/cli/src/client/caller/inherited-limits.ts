@@ -41,7 +41,7 @@ export function tighterLimits(host: ProcessLimits, own: ProcessLimits): string[]
   ];
 }
 
-/** @throws the error of the file system */
+/** Reads the nice value and the `/proc` files that describe a process's limits. @throws the error of the file system */
 export function readLimits(pid: number): ProcessLimits {
   const read = (name: string): string => readFileSync(`/proc/${pid}/${name}`, 'utf8');
   return { nice: getPriority(pid), status: read('status'), limits: read('limits') };

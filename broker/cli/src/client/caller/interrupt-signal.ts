@@ -1,6 +1,7 @@
 /**
- * Decides which signals interrupt a command that waits for jobs. Most such commands then cancel their jobs, which a
- * shutdown must not cause. So on SIGTERM the command first asks systemd, and dies of that signal during a shutdown.
+ * Decides which signals interrupt a command that waits for jobs. Most such commands cancel their jobs when interrupted,
+ * but a shutdown of the machine must not cancel jobs. So on SIGTERM the command asks systemd whether the machine is
+ * shutting down, and if so it exits without cancelling them.
  */
 import { enclosingJob } from './enclosing-job.js';
 import { isSystemStopping } from './system-state.js';
@@ -12,7 +13,7 @@ export interface InterruptOptions {
   readonly abortsAtShutdown?: boolean;
 }
 
-/** How long after systemd's answer a further signal counts as part of the first SIGTERM. */
+/** How long a further SIGTERM is ignored, and a SIGHUP deferred, after a SIGTERM has been checked with systemd. */
 const SAME_SIGNAL_MS = 250;
 
 /**
@@ -23,7 +24,8 @@ export function interruptSignal({ until, abortsAtShutdown = false }: InterruptOp
   const controller = new AbortController();
   const abort = (): void => controller.abort();
   const onTerminate = (): void => {
-    // Ignore a quick repeat of an earlier SIGTERM, because the command may have begun a second wait in between.
+    // Ignore a quick repeat of a SIGTERM that an earlier `interruptSignal` has handled, so that the repeat does not
+    // abort a second wait that the command has begun since.
     if (process.listeners('SIGTERM').includes(ignoreRepeat)) return;
     // Inside a job, abort even during a shutdown. The job's next attempt submits its work again, so jobs that were left
     // queued would run twice.

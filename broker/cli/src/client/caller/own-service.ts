@@ -12,8 +12,9 @@ export function serviceStart(options: PathOptions): string | undefined {
     const { mode, config, stateDir } = hostPaths(options);
     const { command, reload, env } = readSystemdUnit(readFileSync(unitFile(mode), 'utf8'));
     const isItsState = wordAfter('--state-dir', reload) === stateDir;
-    // The unit also matches if it has the same configuration file and default state directory, because a command does
-    // not see a `state_dir` in the configuration while the host is stopped.
+    // The unit also matches if it has this command's configuration file and default state directory. Comparing state
+    // directories alone would miss a host whose configuration sets `state_dir`, because a command does not see that
+    // setting while the host is stopped.
     const hasItsDefaults = wordAfter('--config', command) === config && defaultStateDir(env) === stateDir;
     if (!isItsState && !hasItsDefaults) return undefined;
     return `systemctl ${mode === 'user' ? '--user ' : ''}start reelhost`;

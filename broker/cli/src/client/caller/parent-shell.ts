@@ -1,6 +1,7 @@
 /**
- * Finds the shell that started this command. The broker uses the shell's pid to distinguish a step that a script runs
- * as a background server from a step that `timeout` has stopped.
+ * Finds the shell that started this command. The broker uses the shell's pid to tell why a step was stopped. A step
+ * that its script ran as a background server runs again in the next attempt, but one that `timeout` stopped is
+ * replayed.
  */
 import { programName } from '@reelhost/daemon/processes';
 

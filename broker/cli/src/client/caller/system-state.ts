@@ -27,8 +27,8 @@ export function isSystemStopping(runDir = '/run'): boolean {
     if (signal !== null) continue;
     const state = stdout.trim();
     if (state !== '' && state !== 'unknown') return state === 'stopping';
-    // For users other than root, systemctl needs D-Bus, which a shutdown may stop first. Retry under systemd, because
-    // the shutdown notice can appear a moment later.
+    // `systemctl` gave no state. For users other than root it needs D-Bus, which a shutdown may stop first. If systemd
+    // is running and `nologin` has no shutdown notice yet, retry, because the notice can appear a moment later.
     if (!existsSync(join(runDir, 'systemd/system')) || hasShutdownNotice(runDir)) break;
   }
   return hasShutdownNotice(runDir);

@@ -24,10 +24,13 @@ const ANSWER_WITHIN_MS = 60_000;
 /** Longest wait for a journal that other commands or a starting host have locked. */
 const JOURNAL_WITHIN_MS = 60_000;
 const RETRY_MS = 200;
-/** A longer TMPDIR could make the socket's path too long. */
+/** If TMPDIR is longer than this, the temporary broker's socket goes under /tmp, to keep its path short enough. */
 const MAX_TMPDIR_BYTES = 70;
 
-/** Maps a request field that begins the broker's error message to the flag or words by which the user knows it. */
+/**
+ * Maps request fields to the flags or words that the user knows. If the broker's error message begins with one of these
+ * fields, the field is replaced.
+ */
 const FLAGS_OF_FIELDS: ReadonlyMap<string, string> = new Map([
   ...['priority', 'retries', 'queue', 'after', 'uses', 'cron', 'timezone'].map((name) => [name, `--${name}`] as const),
   ['timeout_ms', '--timeout, in milliseconds,'],
@@ -82,7 +85,7 @@ export function asCommandError(error: unknown): unknown {
   }
   if (error.code === 'capacity')
     return new CommandError(ExitCode.tryAgain, `the queue is full: ${error.message}`, { cause: error });
-  // Brokers before 0.5.0 give no reason.
+  // Compare the message too, because brokers before 0.5.0 send no `details.reason`.
   const isStopping = error.details.reason === 'stopping' || error.message === 'the broker is stopping';
   const message = isStopping
     ? 'the host is stopping; try again when its running jobs have ended (see: reelhost status)'

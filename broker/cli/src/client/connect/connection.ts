@@ -7,8 +7,8 @@ import { CommandError, ExitCode } from '../../exit-codes.js';
 import { olderHostError } from './older-host.js';
 
 /**
- * Connects to a broker. `command` names the client in the broker's log and for `submitterOf`. By default, the client
- * logs nothing.
+ * Connects to a broker. `command` names the client in the broker's log, and decides who counts as the submitter of its
+ * jobs (see `submitterOf`). By default, the client logs nothing.
  * @throws BrokerError
  */
 export function connect(socketPath: string, command: string, options: ClientOptions): Promise<BrokerClient> {
@@ -30,7 +30,10 @@ export function requireCurrentRelease({ terms }: BrokerClient, feature: string):
   if (isOlderThan(terms.brokerVersion, '0.4')) throw olderHostError(feature);
 }
 
-/** The host's state directory. @throws CommandError for another Tay broker */
+/**
+ * Returns the host's state directory.
+ * @throws CommandError if the broker speaks Tay's protocol but is not reelhost's
+ */
 export function requireStateDir({ terms }: BrokerClient): string {
   const stateDir = stateDirOf(terms);
   if (stateDir === undefined) throw new CommandError(ExitCode.unhealthy, 'this broker is not a reelhost broker');

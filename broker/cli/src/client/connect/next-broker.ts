@@ -40,7 +40,7 @@ export class WaitLimit {
 export interface AskOptions extends PathOptions {
   /** The user asked the command to wait, so the default time limit does not apply. */
   readonly wait?: boolean | undefined;
-  /** The command goes on to submit jobs, and so waits as long as `submit` does. */
+  /** The command will submit jobs, so it waits up to `MAX_DISK_WAIT_MS` while `up` has not given up on the broker. */
   readonly submits?: boolean | undefined;
   /** Overrides the time limit for the wait for a broker. */
   readonly brokerWithinMs?: number | undefined;
@@ -48,8 +48,8 @@ export interface AskOptions extends PathOptions {
 }
 
 /**
- * Repeats `ask` while the broker is unavailable and `up` is running. If the returned answer still satisfies `isAway`,
- * no host runs.
+ * Calls `ask` until the broker is available, for as long as `up` is running. `isAway` says whether an answer means that
+ * the broker is unavailable. Such an answer is returned only if no host runs.
  * @throws CommandError unhealthy if no broker comes in time, timedOut at the end of `waitLimit`
  */
 export async function askAcrossRestarts<T>(
@@ -88,7 +88,7 @@ export function noteBrokerWait(why: string, note: (text: string) => void = print
 
 /** Prints the error with which the broker has exited, once. It does so even after a general notice about the wait. */
 export function noteBrokerError(stateDir: string, note: (text: string) => void = printNotice): void {
-  // Print nothing inside a job, because a job's output may go to a gateway.
+  // Print nothing inside a job, because a job's output may go to a gateway, which should not see the host's errors.
   if (hasNotedError || enclosingJob() !== undefined) return;
   const up = readUpStatus(stateDir);
   const broker = up?.parts.find(({ name }) => name === 'broker');
@@ -114,8 +114,8 @@ export function awaitsBroker(stateDir: string, waitedMs: number): boolean {
 }
 
 /**
- * Whether `up` is running. False once its last component has stopped, because `up` then only waits for its last
- * notification, which may run a command.
+ * Whether `up` is running. A stopping `up` no longer counts once all its components have stopped, although its process
+ * may live on until the command of its last notification has ended.
  */
 export function isUpRunning(stateDir: string): boolean {
   const up = readUpStatus(stateDir);

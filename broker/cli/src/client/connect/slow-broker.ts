@@ -20,7 +20,10 @@ export interface BrokerWait {
   /** Default: {@link MAX_DISK_WAIT_MS}. */
   readonly withinMs?: number | undefined;
   readonly waitLimit?: WaitLimit | undefined;
-  /** The minimum timeouts even if `waitLimit` has run out, so that a command can still learn that a job has ended. */
+  /**
+   * Minimum timeouts that apply even after `waitLimit` has run out, so that a command can still learn of a finished
+   * job.
+   */
   readonly least?: Pick<ClientOptions, 'connectTimeoutMs' | 'requestTimeoutMs'>;
   /** A signal that is aborted when the command is stopping, which shortens the wait. */
   readonly signal?: AbortSignal | undefined;
@@ -28,7 +31,11 @@ export interface BrokerWait {
   readonly note?: ((text: string) => void) | undefined;
 }
 
-/** Like `connect`, but it fails at once if nothing listens. @throws BrokerError */
+/**
+ * Connects like `connect`, but keeps waiting for a slow broker as `BrokerWait` allows, and prints a notice if the wait
+ * is long. It fails at once if nothing listens.
+ * @throws BrokerError
+ */
 export function connectToSlowBroker(
   { socket, stateDir }: Pick<HostPaths, 'socket' | 'stateDir'>,
   command: string,

@@ -7,7 +7,7 @@ import { textOf } from '../../core/json-fields.js';
 import { codeOf, connect, inspect } from '../connect/connection.js';
 import { type Activity, findEntries, findHolder, inBatches, type JobEntry, readActivity } from '../jobs/history.js';
 
-/** A job that occupies an executor, also while it is being cancelled. */
+/** A job that occupies an executor. A job that is being cancelled still counts. */
 export interface HeldJob {
   readonly jobId: string;
   readonly task: string;
@@ -19,9 +19,7 @@ export interface HeldJob {
   readonly stalled?: true;
   /** The job waits for a queued job, which the host would not start while it is stopping. */
   readonly awaitsQueue?: true;
-  /**
-   * `stop --drain` would start the queued jobs that this script waits for, because the script submitted them itself.
-   */
+  /** The job has `awaitsQueue`, but submitted the queued jobs itself, so `stop --drain` would start them. */
   readonly awaitsOwn?: true;
   /** The job cannot end before a queued job that the current pause holds back. */
   readonly awaitsResume?: true;
@@ -72,7 +70,7 @@ export interface BrokerStatus {
   readonly stats: StatsView | null;
   /** The executors that serve tasks, with those tasks. */
   readonly executors: readonly ExecutorStatus[];
-  /** All executors, also those that offer nothing now. */
+  /** All executors, including those that currently serve no task. */
   readonly connected: readonly Omit<ExecutorStatus, 'tasks'>[];
   /** The faults that keep connected executors from working, including executors that `executors` does not list. */
   readonly faults: readonly ExecutorFault[];
@@ -192,8 +190,8 @@ function faultsOf({ tasks }: ExecutorStatus): ExecutorFault[] {
 }
 
 /**
- * Reports an unusable container engine as a fault if no other executor can work. The Remotion executor stays registered
- * without an engine, and gives the reason in a task attribute.
+ * Returns a fault if every executor reports that its container engine is unusable. The Remotion executor reports that
+ * in the task attribute `containerReason` instead of as a fault, and stays registered.
  */
 function containerFaults(executors: readonly ExecutorStatus[]): ExecutorFault[] {
   const reasons = executors.map(({ tasks }) =>

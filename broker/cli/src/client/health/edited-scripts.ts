@@ -7,7 +7,10 @@ import { digestOf } from '../../config/config-source.js';
 import type { UpPartStatus, UpStatus } from '../state-dir/status-file.js';
 import type { Trouble } from './trouble.js';
 
-/** A larger file, such as a compiled program, is compared by size and time, because `submit` must stay fast. */
+/**
+ * The largest file that is hashed. A larger one, such as a compiled program, is compared by size and modification time,
+ * because `submit` must stay fast.
+ */
 const MAX_HASHED_BYTES = 1_048_576;
 
 /** Returns a string that changes with the file's content, or undefined unless it is a readable regular file. */
@@ -32,7 +35,7 @@ export async function editedScriptWarnings(up: UpStatus, parts: readonly UpPartS
     if (script === undefined || leavesAfter != null) continue;
     const fingerprint = await fingerprintOf(script.file);
     if (fingerprint === undefined || fingerprint === script.fingerprint) continue;
-    // With `count`, the processes are named `executor stt 1` and so on.
+    // Take the executor's name from the component's name, which is `executor stt`, or `executor stt 1` with `count`.
     const [, executor = ''] = name.split(' ');
     const isAmbiguous = up.parts.some((part) =>
       [executor, `task ${executor}`, `watch ${executor}`].includes(part.name),

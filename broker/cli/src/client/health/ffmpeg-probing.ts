@@ -21,20 +21,23 @@ export function isFfmpeg({ name }: UpPartStatus): boolean {
 }
 
 /**
- * Whether a component that has not registered yet can be assumed to be running its probes. The built-in executor
- * registers after its probes, but an owner's executor may never register.
+ * Whether a component that has not registered yet can be assumed to be running its start-up tests. Only the built-in
+ * ffmpeg executor counts: it registers once its tests end, whereas an owner's executor may never register.
  */
 export function isProbing(part: UpPartStatus): boolean {
   const { builtIn, phase, since } = part;
   return isFfmpeg(part) && builtIn === true && phase === 'running' && Date.now() - since < PROBING_WITHIN_MS;
 }
 
-/** Returns a delay that grows with the wait, because the broker's replies take CPU time that the probes need. */
+/**
+ * Returns the delay before the next poll of the broker. It grows with the time waited, because polling takes CPU time
+ * from the executor's start-up tests.
+ */
 export function pollDelayMs(waitingSince: number): number {
   return Math.min(MAX_POLL_MS, Math.max(MIN_POLL_MS, (Date.now() - waitingSince) * POLL_SHARE));
 }
 
-/** What to do after a self-test has timed out. An executor that was started by hand has no name. */
+/** Returns the advice for a start-up test that has timed out. `executor` is missing if it was started by hand. */
 export function restartAdvice(executor: string | null | undefined): string {
   if (!executor) return 'restart the ffmpeg executor when the host is less busy';
   return `run "reelhost restart ${shellWord(executor)}" when the host is less busy`;

@@ -15,8 +15,8 @@ import type { Trouble } from './trouble.js';
 const MAY_HAVE_TABLE = /^[^\w#\n]*(?:watch|bridge|bencher)\b/m;
 
 /**
- * Warns of the tables that an on-demand host ignores. It reads the current file, not the text that the host has loaded,
- * because a reload would not start those tables either.
+ * Warns of the tables that an on-demand host ignores. It reads the configuration file as it is now, so that it also
+ * warns of tables that the host has not loaded yet, which a reload would ignore too.
  */
 export async function ignoredTableWarnings(up: UpStatus, stateDir: string): Promise<Trouble[]> {
   if (up.config !== LOCAL_HOST || up.source === undefined || up.stopping === true) return [];
@@ -35,7 +35,7 @@ export async function ignoredTableWarnings(up: UpStatus, stateDir: string): Prom
 }
 
 async function readIfRelevant(file: string): Promise<UpConfig | undefined> {
-  // Reading a pipe would block.
+  // Read only a regular file, because reading a pipe would block.
   if (!statSync(file).isFile() || !MAY_HAVE_TABLE.test(readSettingsFile(file))) return undefined;
   const { readConfig } = await import('../../config/config.js');
   return readConfig(hostPaths({ config: file }));

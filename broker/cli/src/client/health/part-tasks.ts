@@ -1,5 +1,6 @@
 /**
- * Decides which components of a host could serve a task while they are not connected, and so have declared no tasks.
+ * Decides from a component's name whether it could serve a task. This is needed while the component is not connected,
+ * because the broker does not know its tasks then.
  */
 import type { UpPartStatus } from '../state-dir/status-file.js';
 

@@ -52,7 +52,7 @@ export function hasCrashTrouble(up: UpStatus, broker: BrokerStatus): boolean {
 
 /** Describes the crashes of the executors that could serve a task, for a job that has no executor. */
 export function executorCrashes(stateDir: string, task: string): string[] {
-  // Report nothing inside a job, because a job's output may go to a gateway.
+  // Report nothing inside a job, because a job's output may go to a gateway, which should not see the host's errors.
   const up = enclosingJob() === undefined ? readUpStatus(stateDir) : null;
   if (up === null || !isUpAlive(up)) return [];
   return possibleServers(up.parts, task)

@@ -1,5 +1,6 @@
 /**
- * Shows warnings about a host's set-up to its owner. A command inside a job shows none, because a job's output is data.
+ * Shows warnings about a host's set-up to its owner. A command inside a job shows none, because they would become part
+ * of the job's output.
  */
 import { printNotice } from '../../terminal/terminal.js';
 import { enclosingJob } from '../caller/enclosing-job.js';

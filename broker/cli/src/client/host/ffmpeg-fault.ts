@@ -22,7 +22,8 @@ const SOFTWARE_PREFIX = 'reelhost-executor-';
 const BUILT_IN = /^reelhost-executor-(?:benchmark|command|ffmpeg|fleet|offers|remotion|transfers)\//;
 
 /**
- * A fault of an ffmpeg executor. `triedAt`, the time of its last attempt, is missing unless `up` started the executor.
+ * A fault of an ffmpeg executor. `triedAt` is the time at which the executor last tested ffmpeg. It is set only if `up`
+ * started the executor.
  */
 export type FfmpegFault = Omit<RetriedFault, 'triedAt'> & {
   readonly executor: string;
@@ -30,8 +31,8 @@ export type FfmpegFault = Omit<RetriedFault, 'triedAt'> & {
 };
 
 /**
- * Returns the fault that remains after an attempt that began at `since` or later. If the last attempt is older, this
- * requests a retry and waits up to `retryMs` for it. Without a retry in time, it returns the older fault.
+ * Returns the ffmpeg executor's fault, if it has one. If the executor last tested ffmpeg before `since`, this first
+ * asks it to test again and waits up to `retryMs` for the result. If none arrives in time, it returns the old fault.
  */
 export async function confirmFfmpegFault(
   client: BrokerClient,
@@ -83,8 +84,8 @@ export function reportedFaults(runtimes: readonly RuntimeView[], prefix = SOFTWA
 }
 
 /**
- * Asks `up` to wake the ffmpeg executors in this phase. An executor on standby starts, and a running one retries after
- * its fault.
+ * Asks `up` to wake the ffmpeg executors whose phase is `phase`. An executor on standby starts, and a running one that
+ * has a fault tests ffmpeg again.
  * @returns false if `up` cannot be asked, or has no ffmpeg executor
  */
 export async function wakeFfmpeg(stateDir: string, phase: 'standby' | 'running'): Promise<boolean> {

@@ -140,8 +140,8 @@ async function warnOfEarlyEnd({ started, host, options, note }: Attempt): Promis
   // Warn only if the running host is the one that this command started, since another command may have been faster.
   if (started === undefined || readUpStatus(host.stateDir)?.pid !== started.pid) return;
   const warning = await started.warning;
-  // Unless the command waits for its job, print the warning directly, because a quiet `run` discards `note` and nothing
-  // else would show that the job may never run.
+  // If the command does not wait for its job, print the warning even for a quiet `run`, which discards `note`, because
+  // nothing else would show that the job may never run.
   if (warning !== undefined) (options.wait === true ? note : printNotice)(`warning: ${warning}`);
 }
 
@@ -195,7 +195,8 @@ async function reachBroker(attempt: Attempt): Promise<Connection | undefined> {
         break;
       }
       case 'forget own host':
-        // Another command's host holds the lock. If that host dies, a later iteration starts a host again.
+        // This command's host has exited because another host has locked the state directory. Forget it, so that a
+        // later iteration starts a host again if the other one dies.
         attempt.ownHost = 'none';
         await wait(START_AGAIN_MS);
         break;
@@ -215,8 +216,8 @@ async function reachExecutor(attempt: Attempt, { client, lost }: Connection): Pr
   // wait endless.
   const isAwaited = (part: UpPartStatus): boolean => isProbing(part) && part.since < lateAt;
   while (needsExecutorNow(attempt)) {
-    // Read the clock before the requests, so that the loop runs once more if a slow retry by the executor clears its
-    // fault.
+    // Check the deadline before the requests below, not after them. The executor's retry may clear its fault only after
+    // the deadline, and the loop must then run once more instead of failing.
     const turnAt = Date.now();
     const isLate = turnAt > lateAt;
     const state = await Promise.race([canRun(client), lost]);
@@ -347,8 +348,8 @@ async function tryConnect({ host, options, note }: Attempt): Promise<Connection 
 }
 
 /**
- * Classifies the state of the ffmpeg component. An owner's executor that is named `ffmpeg` reports a missing
- * requirement by exiting with `badConfig`.
+ * Classifies the state of the ffmpeg component. An exit with `badConfig` counts as `unusable`, because that is how an
+ * owner's executor named `ffmpeg` reports a missing requirement.
  */
 function executorState(part: UpPartStatus | undefined): FfmpegAbsence['executor'] {
   if (part === undefined) return 'unlisted';
@@ -366,7 +367,7 @@ async function canRun(client: BrokerClient): Promise<'ready' | 'standby' | 'not 
 
 async function startHost(attempt: Attempt): Promise<void> {
   const { host, options } = attempt;
-  // Print notices only for the first start, because the start is repeated for as long as another host holds the lock.
+  // Print notices only for the first start, because it is repeated while another host has locked the state directory.
   const note: Attempt['note'] = attempt.started === undefined ? attempt.note : () => undefined;
   const { stateDir, publicSocket, config } = host;
   // Validate the configuration in this process, so that the user sees the whole error.

@@ -7,7 +7,9 @@ import { notedSocket, type PathOptions, runningHost } from '../../config/paths.j
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../health/broker-status.js';
 
-/** Without `--state-dir`, adds the state directory of the broker on the socket, if one answers. */
+/**
+ * Asks the broker for its state directory and adds it to `options`, unless `--state-dir` is given or no broker answers.
+ */
 export async function locateHost<Options extends PathOptions>(options: Options): Promise<Options> {
   if (options.stateDir !== undefined) return options;
   const { socket, publicSocket } = runningHost(options);
@@ -18,7 +20,8 @@ export async function locateHost<Options extends PathOptions>(options: Options):
 }
 
 /**
- * Locates the host for a command that changes it. Only a socket that the user has named overrides the state directory.
+ * Like {@link locateHost}, for a command that changes the host. It asks the broker only if the user has named a socket,
+ * with `--socket`, or with `TAY_SOCKET_PATH` while `REELHOST_STATE_DIR` is unset.
  * @throws CommandError notRunning if nothing answers on `--socket`, and the default state directory is another host's
  */
 export async function locateNamedHost<Options extends PathOptions>(options: Options): Promise<Options> {

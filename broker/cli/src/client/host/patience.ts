@@ -28,8 +28,8 @@ export function awaitedJobs(
   patience: Patience,
 ): HeldJob[] | null {
   if (patience === 'none') return [];
-  // Compare the two counts of running jobs, because an executor may have disconnected between the queries for `stats`
-  // and `connected`.
+  // Return null if `stats` counts more running jobs than `connected` does. An executor may have disconnected between
+  // the two queries, and its jobs would then be missing from the list.
   const accounted = connected.reduce((sum, { inFlight }) => sum + inFlight, 0);
   if (stats === null || stats.in_flight > accounted) return null;
   const jobs = new Map<string, HeldJob>();
@@ -43,8 +43,9 @@ export function awaitedJobs(
 }
 
 /**
- * Whether this job is awaited only by scripts that the stop interrupts. Those scripts may then cancel the job, so it is
- * not certain to finish or to start over. `finishing` lists the jobs that the stop waits for.
+ * Whether the stop interrupts every script that waits for the job `id`; false if none waits for it. An interrupted
+ * script may cancel the job, so the job is not certain to finish or to run again. `finishing` lists the jobs that the
+ * stop waits for.
  */
 export function mayEndWithScript(
   { connected, activity }: BrokerStatus,

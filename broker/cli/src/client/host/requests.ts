@@ -35,12 +35,12 @@ const REPLY_WITHIN_MS = 60_000;
 export type UpRequest =
   | { readonly type: 'reload' }
   /**
-   * Recomputes the list of components from the loaded configuration, because the first queued command needs additional
-   * ones.
+   * Recomputes the list of components from the loaded configuration. It is sent for a host's first queued command, so
+   * that `up` adds the components that run such commands.
    */
   | { readonly type: 'replan' }
   | { readonly type: 'restart'; readonly name: string; readonly patience: Patience }
-  /** Starts a component that is on standby. */
+  /** Starts a component that is on standby, or makes a running one retry after a fault. */
   | { readonly type: 'wake'; readonly name: string }
   /** Stops the host as Ctrl-C does. `by` names the requesting command. */
   | { readonly type: 'stop'; readonly by: string }
@@ -53,7 +53,10 @@ export const NO_CHANGES: UpChanges = { started: [], restarted: [], stopped: [], 
 
 export type Reply = { readonly changes: UpChanges } | { readonly code: ExitCodeValue; readonly message: string };
 
-/** Sends a request. @throws CommandError the refusal of `up`; notRunning or unhealthy without a reply */
+/**
+ * Sends a request to `up` and waits for the reply.
+ * @throws CommandError the error that `up` replied with; notRunning if `up` has exited; unhealthy if no reply comes
+ */
 export async function askUp(
   stateDir: string,
   up: UpStatus,
@@ -82,8 +85,8 @@ export async function askUp(
 }
 
 /**
- * Sends a request for a submitting command. `up` flushes a new policy to disk before it replies, so it gets the same
- * long timeout as a broker.
+ * Like {@link askUp}, for a command that submits jobs. It waits as long as for a broker on a slow disk, because `up`
+ * flushes a new policy to disk before it replies.
  */
 export async function askUpWithLongTimeout(stateDir: string, up: UpStatus, request: UpRequest): Promise<void> {
   const timer = setTimeout(() => noteBrokerWait('the host is still applying its configuration'), NOTE_AFTER_MS);
@@ -123,7 +126,8 @@ export async function askToStop(
   if (isUpStopping(readUpStatus(stateDir))) return false;
   if (request.type === 'drain' || up.takesStop === true) {
     try {
-      // Like a signal, a plain stop needs no reply, and stays pending while `up` is frozen.
+      // Do not wait for a reply to `stop`, so that it works like a signal: a frozen `up` finds the request once it
+      // resumes.
       if (request.type === 'stop') send(stateDir, up, request);
       else await askUp(stateDir, up, request);
       return true;
@@ -137,7 +141,7 @@ export async function askToStop(
   return true;
 }
 
-/** Makes a host reload if its file has changed. @throws CommandError badConfig if the file is wrong */
+/** Makes a host reload if its configuration file has changed. @throws CommandError badConfig if the file is invalid */
 export async function reloadIfChanged(stateDir: string, up: UpStatus): Promise<void> {
   if (up.source === undefined || up.stopping === true || !isUpAlive(up) || !hasChanged(up.source)) return;
   await askUpWithLongTimeout(stateDir, up, { type: 'reload' });
@@ -152,7 +156,8 @@ export function serveRequests(stateDir: string, log: UpLog, handle: (request: Up
   const answer = async (file: string): Promise<Reply> => {
     try {
       const request = JSON.parse(readFileSync(file, 'utf8')) as UpRequest & { readonly to?: string };
-      // A slow command may write its request after the `up` that it found has been replaced.
+      // Reject a request that is addressed to an earlier `up`. A slow command may write one after the host has
+      // restarted.
       if (request.to !== undefined && request.to !== mark)
         throw new CommandError(ExitCode.notRunning, 'the host has just stopped');
       return { changes: await handle(request) };

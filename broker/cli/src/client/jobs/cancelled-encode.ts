@@ -24,6 +24,7 @@ export async function clearFleetOf(client: BrokerClient, stateDir: string, jobId
     writeLocalOrder(stateDir, id, { schema, cwd, umask, gateway, argv: ['-version'], unchecked: false, clears: jobId });
     await client.enqueue({ id, task: LOCAL_RUN_TASK, queue: partsQueue(jobId), args, retries: RETRIES });
   } catch {
-    // A full disk must not fail the cancel. The store's own expiry then removes the files.
+    // Ignore the error, because a full disk must not fail the cancel. The job's stored files then stay until they
+    // expire.
   }
 }

@@ -1,9 +1,9 @@
 /**
  * Reads from the broker what ran on this host, what failed and why.
  *
- * An entry is what a person calls a job: a job of the gateway with all its ops, or a single job of a local program. A
- * gateway's job is a session here, and each of its ops is a job of that session. The broker's lists have all that an
- * entry needs, so a page of them answers for many entries.
+ * An entry is one job as users see it: a gateway's job with all its ops, or a single local job. At the broker, a
+ * gateway's job is a session, and each of its ops is a job in that session. Entries are built from the broker's job
+ * lists, so one request yields many entries.
  */
 
 import { isCommandTask } from '@reelhost/daemon/internal';
@@ -49,7 +49,7 @@ export interface OpEntry {
   readonly endedAt: string | null;
   /** Why it failed. */
   readonly reason: string | null;
-  /** The latest report of its executor. Null without one. */
+  /** The latest progress that its executor has reported. Null if there is none. */
   readonly progress: Progress | null;
   /** The code or exception class of its last error. */
   readonly errorType?: string | undefined;
@@ -128,7 +128,7 @@ export interface HistoryQuery {
   readonly until?: number | undefined;
   readonly failed?: boolean | undefined;
   readonly tasks?: readonly string[] | undefined;
-  /** A filter that applies before the limit. It receives a session with only one of the session's ops. */
+  /** A filter that applies before the limit. For a session, the entry that it receives holds only one of the ops. */
   readonly isWanted?: ((job: JobEntry) => boolean) | undefined;
 }
 
@@ -146,8 +146,8 @@ export const MAX_COUNTED = 100;
 /** The most jobs that the broker lists at once. */
 const PAGE = 500;
 /**
- * The factor by which the number of jobs requested per missing history entry grows from page to page. The first page
- * requests one job per entry, because most entries consist of one job.
+ * The factor by which later pages of a job list grow. The first page requests one job for each entry that is still
+ * wanted, because most entries consist of one job. Each further page requests this many times more jobs per entry.
  */
 const PAGE_GROWTH = 4;
 /** The number of concurrent requests, which is enough to keep the broker busy while its disk flushes. */
@@ -179,7 +179,8 @@ export async function readHistory(
       if (missing() > 0) return true;
     }
     readBackTo = Math.max(readBackTo, at);
-    // Read on past a retried job, because it keeps its old creation time but is listed among the new jobs.
+    // Keep reading after a job that was created before `since` but has been retried since then. It is listed among the
+    // new jobs, so more wanted jobs may follow it.
     return at < since && (job.completed_at ?? job.scheduled_at ?? job.started_at ?? 0) >= since;
   };
   for await (const page of newestJobs(client, missing, {
@@ -257,7 +258,8 @@ async function awaitedTasks(client: Broker): Promise<string[]> {
 /** Finds the entries whose id, on this host or at the gateway, begins with `id`. An op's id finds only that op. */
 export async function findEntries(client: Broker, id: string): Promise<JobEntry[]> {
   const all = await jobsOf(client, id);
-  // Prefer jobs that are not parts of an encode, because lists hide parts, which must not make a listed id ambiguous.
+  // Ignore the parts of an encode unless nothing else matches. Job lists hide parts, so a part must not make an id that
+  // the user took from a list ambiguous.
   const listed = all.filter((job) => wholeOf(job) === undefined);
   const found = listed.length > 0 ? listed : all;
   const ops = found.filter((job) => job.id.startsWith(id));
@@ -294,7 +296,7 @@ export async function readSession(client: Broker, sessionId: string): Promise<Jo
 /** The sessions that were closed for this reason at `since` (Unix milliseconds) or later. */
 export async function closedSessions(client: Broker, reason: string, since: number): Promise<Fields[]> {
   const found: Fields[] = [];
-  // The `id` filter also matches the beginning of any label, including `closeReason`.
+  // Pass `reason` as the `id` filter, because that filter also matches the start of any label, such as `closeReason`.
   for await (const page of inspectPages(client, 'sessions', { id: reason, limit: PAGE })) {
     for (const session of page.map(fieldsOf)) {
       const isRecent = (numberOf(session['closed_at']) ?? since) >= since;
@@ -309,11 +311,14 @@ export function hasEndedEarly({ from, state, reason }: JobEntry): boolean {
   return from === 'gateway' && state === 'cancelled' && reason !== null;
 }
 
-/** Reads the gateway's jobs whose end on this host failed their workflow run. Their state is `cancelled`. */
+/**
+ * Reads the gateway's jobs that ended early on this host and so failed their ReelBolt workflow run. Their state is
+ * `cancelled`.
+ */
 export async function readFailedRuns(client: Broker, since: number, limit: number): Promise<JobEntry[]> {
   const reasons = [...FAILED_RUNS.keys()];
   const lists = await Promise.all(reasons.map((reason) => closedSessions(client, reason, since)));
-  // The broker lists sessions by their id.
+  // Sort the sessions by the time at which they closed, because the broker lists them in the order of their ids.
   const endOf = (session: Fields): number => numberOf(session['closed_at']) ?? Number.MAX_SAFE_INTEGER;
   const newest = lists.flat().sort((a, b) => endOf(b) - endOf(a));
   const ids = newest.slice(0, limit).map((session) => String(session['session_id']));
@@ -466,7 +471,8 @@ function opOf({ progress, ...job }: Pick<JobView, 'id' | 'state'> & Partial<JobV
   return {
     id: job.id,
     op: job.op || null,
-    // The broker records a job as completed even if its program failed.
+    // Count any job with a `failure` as failed, because the broker may record it as completed although its program
+    // failed.
     state: reason === null ? (STATES[job.state] ?? 'waiting') : 'failed',
     createdAt: timeOf(job.created_at) ?? '',
     startedAt: timeOf(job.started_at),
