@@ -19,14 +19,15 @@ export function refuseDescriptors(values: Iterable<string>): void {
 }
 
 /**
- * Whether Node has opened this descriptor, and not the caller. If so, the user means the path as plain text, or as a
- * descriptor that the job opens.
+ * Whether Node opened this descriptor itself, rather than inheriting it from the caller. The user cannot mean such a
+ * descriptor, so the path is plain text or names a descriptor that the job will open.
  */
 function isRuntimes(path: string): boolean {
   const target = targetOf(path);
   if (target?.startsWith('pipe:') !== true)
     return target !== undefined && /^(?:anon_inode:|socket:|\/dev\/null$)/.test(target);
-  // Node holds both ends of its pipes, and may have opened a standard stream again.
+  // A pipe that is open more than once counts as Node's, because Node holds both ends of its own pipes, and may have
+  // reopened a standard stream.
   return readdirSync('/proc/self/fd').filter((fd) => targetOf(`/proc/self/fd/${fd}`) === target).length > 1;
 }
 

@@ -1,4 +1,7 @@
-/** Refuses a job that could never fill the `{uses.…}` and `{after.…}` of its task or its `--env`. */
+/**
+ * Refuses a job that lacks the resources or dependencies needed to fill the `{uses.…}` and `{after.…}` placeholders in
+ * its task or its `--env` values.
+ */
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -9,7 +9,10 @@ import { unreadable } from './arguments.js';
 export const MAX_STDIN_BYTES = 4 * 2 ** 30;
 const CHUNK_BYTES = 1_048_576;
 
-/** Checks a file at once, and reads it on demand. `-` is standard input. @throws CommandError usage */
+/**
+ * Checks the file of `--stdin` now, and returns an iterable that reads it later. `-` is standard input.
+ * @throws CommandError usage
+ */
 export function stdinFrom(file: string): AsyncIterable<Buffer> {
   if (file === '-') return chunksOf(file);
   let size: number;
@@ -25,7 +28,10 @@ export function stdinFrom(file: string): AsyncIterable<Buffer> {
   return chunksOf(file);
 }
 
-/** Calls {@link stdinFrom} for a step. Inside a job, the error for a missing file says that a replay needs it too. */
+/**
+ * Calls {@link stdinFrom} for a step. Inside a job, the error for a missing file explains that even a replayed step
+ * needs the file, because its content is compared with that of the recorded step.
+ */
 export function stepStdinFrom(file: string, { name, parent }: Step): AsyncIterable<Buffer> {
   try {
     return stdinFrom(file);
@@ -54,7 +60,7 @@ export function stdinTooLarge(): CommandError {
 }
 
 async function* chunksOf(file: string): AsyncGenerator<Buffer> {
-  // Standard input cannot be opened through `/dev/stdin` if it is a socket.
+  // Read `/dev/stdin` from `process.stdin`, because that path cannot be opened if standard input is a socket.
   const isOwn = file === '-' || file === '/dev/stdin';
   if (isOwn && process.stdin.isTTY) printNotice("type the job's input, and end it with Ctrl-D");
   try {

@@ -1,7 +1,9 @@
 /**
- * Handles a job's environment variables, from `--env` and `pass_env`. A host that was started on demand has the values
- * of the shell that started it, so the job of a `[[task]]` carries the submitter's values. If a job cannot carry them,
- * or the owner has started the host, a differing value causes a warning. Messages name variables, never values.
+ * Handles a job's environment variables, from `--env` and `pass_env`. Messages name variables, never values.
+ *
+ * A host that was started on demand has the environment of whichever shell started it, so the job of a `[[task]]`
+ * carries the submitter's `pass_env` values. If a job cannot carry them, or the owner has started the host, the job
+ * gets the host's values, and a warning names the variables that differ from the submitter's.
  */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
@@ -78,14 +80,19 @@ export function warnOfOtherValues({ up, parts }: TaskFacts, brought: readonly st
   for (const warning of new Set(warnings)) printNotice(warning);
 }
 
-/** Warns about the `pass_env` values of scheduled jobs. A schedule outlives the host, and stores no such values. */
+/**
+ * Warns that scheduled jobs may get other `pass_env` values than this shell has. A schedule does not store these
+ * values, so its jobs get those of whichever host is running then.
+ */
 export function warnOfScheduledValues(facts: TaskFacts): void {
   warnOfOtherValues(facts);
   const names = new Set(facts.up?.config === LOCAL_HOST ? facts.parts.flatMap(passedNames) : []);
   if (names.size > 0) printNotice(`note: its jobs get ${[...names].join(', ')} from whichever shell starts the host`);
 }
 
-/** The names of this process's variables that Node cannot pass on unchanged. */
+/**
+ * Returns the names of this process's environment variables that are not UTF-8, which Node cannot pass on unchanged.
+ */
 export function undecodedVariables(): string[] {
   return (environOf('self') ?? []).filter((entry) => !isUtf8(entry)).map((entry) => split(entry)[0]);
 }

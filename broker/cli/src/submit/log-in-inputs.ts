@@ -1,4 +1,7 @@
-/** Warns if `submit` itself prints to a file that its jobs send to a fleet, because each line changes their inputs. */
+/**
+ * Warns if the output of `submit` is redirected to a file among the inputs that its jobs send to a fleet, because each
+ * printed line changes those inputs.
+ */
 import { fstatSync, realpathSync } from 'node:fs';
 import { isWithin, pathArrayOf } from '@reelhost/daemon/internal';
 import { fieldsOf } from '../core/json-fields.js';
@@ -20,7 +23,7 @@ export function ownLogWarnings(paths: Readonly<Record<string, unknown>>, jobs: r
     .map((log) => plain(`warning: this command writes to ${log}, which is among the inputs; ${harm}`));
 }
 
-/** Returns the real path in a list, which is empty if the path cannot be resolved. The job reports a missing input. */
+/** Returns `[realPath]`, or `[]` if the path cannot be resolved. A missing input is left for the job to report. */
 function realPathOf(path: string): string[] {
   try {
     return [realpathSync.native(path)];

@@ -1,4 +1,7 @@
-/** Parses the words after a task's name: either one JSON object, or `key=value`, `key:=JSON` and one bare value. */
+/**
+ * Parses the words after a task's name into a job's arguments. They are either one JSON object, or any number of
+ * `key=value` and `key:=JSON` pairs with at most one bare value, which has no key.
+ */
 import { nearest } from '@reelhost/daemon/nearest';
 import { type RawJson, raw } from '@reelhost/sdk';
 import { usage } from '../exit-codes.js';
@@ -8,7 +11,8 @@ import { LINE_PLACEHOLDER } from './command-list.js';
 import type { TaskFacts } from './task-host.js';
 
 /**
- * Builds a job's arguments from the task's facts, because only the host knows which placeholder a bare value fills.
+ * Builds a job's arguments from the parsed words. It needs the host's facts about the task, because only they show
+ * which placeholder a value without `key=` fills.
  * @throws CommandError usage
  */
 export type Operands = (facts: TaskFacts) => RawJson;

@@ -64,13 +64,19 @@ export function openOrders(stateDir: string): void {
   openClaims(stateDir);
 }
 
-/** Enqueues a job. It calls `discardOrder` if the broker has returned an existing job, as for a replayed step. */
+/**
+ * A callback that enqueues a job. It calls `discardOrder` to remove the new order's files if the broker returns an
+ * existing job instead, as it does for a replayed step.
+ */
 type Enqueue<T> = (id?: string, discardOrder?: () => void) => Promise<T>;
 
 /** Calls `enqueue` for one job, with the id of the job's order if it has one. A schedule passes its own `orderId`. */
 type Submit = <T>(enqueue: Enqueue<T>, orderId?: string, own?: OwnOrder) => Promise<T>;
 
-/** Writes the order, if there is one, for all jobs that `use` submits. @throws CommandError */
+/**
+ * Writes the order, if there is one, and calls `use` with a `submit` function that gives each job that order.
+ * @throws CommandError
+ */
 export async function withOrder<T>(
   client: BrokerClient,
   order: Order | undefined,
@@ -121,7 +127,8 @@ class OrderWriter {
     let isSent = false;
     try {
       const written = this.#writeJob(claim.jobId, own);
-      // Concurrent writes end in any order, so each job also waits for the previous one, to be enqueued in order.
+      // Also wait for the previous job's files. Concurrent writes can finish out of sequence, but the jobs must be
+      // enqueued in sequence.
       this.#turn = Promise.allSettled([this.#turn, written]).then(() => written);
       await this.#turn;
       isSent = true;
@@ -214,7 +221,7 @@ class OrderWriter {
     try {
       linkSync(from, to);
     } catch {
-      // This file system has no hard links, or the file has as many as it allows.
+      // Copy the file instead, because this file system has no hard links, or the file has reached its link limit.
       copyFileSync(from, to);
       await flushFile(to);
     }

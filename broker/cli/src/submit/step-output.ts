@@ -1,10 +1,10 @@
 /**
  * Copies the output of a command step to this process's streams, byte for byte.
  *
- * The script uses standard output as a value, so it must be the whole output of one run, or the step is an error. It is
- * therefore copied live only for a new job with one attempt, and otherwise after the job's end. If a live run is
- * interrupted, the next run's output continues it only if it begins with the same bytes. Standard error is a log, and
- * shows all runs.
+ * The calling script may use standard output as a value, so it must get the whole output of one run, or an error.
+ * Standard output is therefore copied live only for a job with one attempt, and otherwise after the job's end. If a
+ * live run is interrupted, the rest is taken from the job's last run, provided that its output begins with the bytes
+ * already printed. Standard error is only a log, so it is copied from all runs.
  */
 import { createHash } from 'node:crypto';
 import { setImmediate as nextRound, setTimeout as wait } from 'node:timers/promises';
@@ -30,13 +30,13 @@ const POLL_MS = 50;
 const USE_A_FILE = 'let it write large output to a file';
 const LINE_FEED = 10;
 /**
- * The read position is stored only after this many bytes, because the executor removes no smaller piece of output to
- * free disk space.
+ * How many bytes of a run are read before the read position is first stored. The executor checks that position before
+ * it removes a piece of output to free disk space, and it removes no piece smaller than this.
  */
 const NOTED_FROM_BYTES = 65_536;
 /**
- * The size assumed for a gap of unknown size. It puts the stored read position beyond any output, so that the executor
- * that writes the output does not wait for this reader.
+ * The size assumed for a gap (a missing stretch of the output files) whose size is unknown. It puts the stored read
+ * position beyond any output, so that the executor that writes the output does not wait for this reader.
  */
 const UNKNOWN_GAP_BYTES = 2 ** 48;
 
@@ -72,10 +72,12 @@ export class StepOutput {
     private readonly isRecorded: boolean,
   ) {
     this.#folder = outputDirOf(requireStateDir(client));
-    // A failed step may have no recorded output, so its replay copies the output files, as its original run did.
+    // If the job has one attempt, copy standard output as it is read, except when a success is replayed. A replayed
+    // failure is copied from the output files like its original run, because its outcome may hold no output.
     const hasValue = isRecorded && handle.job?.state === 'completed';
     if (!hasValue && handle.job?.maxAttempts === 1) this.#passed = 'all';
-    // A reader that leaves early, such as `head`, must not end the wait. `#write` sees every error.
+    // Replace the listener that exits on a write error, so that this command still waits for the step after a reader
+    // such as `head` has closed the pipe. `#write` handles the errors instead.
     process.stdout.removeAllListeners('error').on('error', () => undefined);
   }
 
@@ -110,7 +112,8 @@ export class StepOutput {
     const isFailureReplayed = this.isRecorded && outcome.state !== 'completed';
     if (stdout === undefined) {
       if (isFailureReplayed && this.#isCutOff) throw await this.#failureNotWhole();
-      // Only the executor reports `disk_full`. A program that meets a full disk fails with an exit code instead.
+      // Report the step as undelivered after `disk_full`, so that the script cannot ignore it. That error is the
+      // executor's own: a program that meets a full disk fails with an exit code instead.
       if (outcome.state !== 'completed' && outcome.error.type === 'disk_full')
         await reportUndelivered(this.client, this.step, this.handle.jobId);
       return;
@@ -140,7 +143,10 @@ export class StepOutput {
     this.#isInLine = false;
   }
 
-  /** Chooses the source of a replay. The output files are preferred, because they keep the order of the two streams. */
+  /**
+   * Chooses whether a replay prints standard output from the output files or from the job's outcome. The files are
+   * preferred, because they keep the order of the two streams.
+   */
   async #prepareReplay(): Promise<void> {
     const stdout = stdoutOf(await this.handle.outcome);
     this.#passed = this.#wholeRun(stdout?.bytes);

@@ -47,7 +47,10 @@ export interface Submission {
 
 type OpenHost = () => Promise<BrokerClient>;
 
-/** The default of the broker's `max_live_jobs`. A longer batch is checked against the real limit before parsing. */
+/**
+ * The default of the broker's `max_live_jobs`. If a batch has more lines than this, the broker is asked for its actual
+ * limit before the lines are parsed.
+ */
 const USUAL_LIVE_JOBS = 200_000;
 
 /** Returns the jobs to submit, or undefined for a batch without lines. @throws CommandError */
@@ -95,7 +98,7 @@ export async function readSubmission(
   if (jobsFor === undefined) return undefined;
   const client = await openHost();
   const found = await lookUpTask(client, task, !isStep);
-  // Warn before checking the arguments, because an unapplied edit may be why they do not fit.
+  // Warn before checking the arguments, because an edit that the host has not loaded may be why they are rejected.
   await warnOfUnappliedEdits(found);
   const facts = found.isNamed
     ? found

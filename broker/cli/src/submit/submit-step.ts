@@ -30,7 +30,10 @@ export interface EnqueuedStep {
   readonly handle: JobHandle;
   /** Whether the job was submitted by an earlier attempt of the parent. */
   readonly isRecorded: boolean;
-  /** Cancels the step on a signal, until {@link awaitStep} has seen its end. Undefined outside a job. */
+  /**
+   * The handlers that cancel the step on SIGINT or SIGTERM, until {@link awaitStep} has seen the step end. Undefined
+   * outside a job.
+   */
   readonly signals: StepSignals | undefined;
 }
 
@@ -73,7 +76,11 @@ async function* hashing(chunks: AsyncIterable<Buffer>, hash: Hash): AsyncGenerat
   }
 }
 
-/** @returns the exit code of a command, else 0 or 1; outside a job 130 after Ctrl-C @throws CommandError */
+/**
+ * Waits for the step to end, and prints its output or result.
+ * @returns a command's own exit code, or 0 or 1 for a task; outside a job, 130 after Ctrl-C
+ * @throws CommandError
+ */
 export async function awaitStep(
   client: BrokerClient,
   step: Step,

@@ -72,7 +72,8 @@ export function submitTask(
     }
     const { jobs, failure, interrupt } = await withOrder(client, order, async (submit) => {
       if (options.follow === true) requireOutput(client);
-      // Without a wait, an interrupt cancels nothing, and the command reports which lines it has submitted.
+      // Without `--wait` or `--follow`, handle SIGTERM even during a system shutdown. The interrupt then cancels no
+      // job, and lets the command report which lines it has submitted.
       const interrupt = interruptSignal({ abortsAtShutdown: !wait && options.follow !== true });
       const nameOf = (input: Input): string | undefined =>
         request.name ?? nameIfSupported(client, jobName(defaultJobName(task, input, isSent === true)));
@@ -128,7 +129,10 @@ export function submitTask(
   });
 }
 
-/** Enqueues the jobs. An interrupt or a rejection stops it, except that a line that is too large fails alone. */
+/**
+ * Enqueues the jobs until an interrupt or the first failure. A line that is rejected as too large does not stop the
+ * later lines.
+ */
 async function enqueueAll(
   enqueue: (input: Input) => Promise<JobHandle>,
   inputs: readonly Input[],

@@ -30,7 +30,7 @@ const READS_ORDERS = /^reelhost-executor-command\/(?!0\.[0-2]\.)/;
 export interface TaskFacts {
   /** The warning to print if no executor serves the task now. */
   readonly warning?: string;
-  /** Whether the task is unserved, and no executor that might serve it has yet to connect. */
+  /** Whether no executor serves the task, and every executor that might serve it has already connected. */
   readonly isUnknown: boolean;
   /** The placeholders of a command task that have no default. */
   readonly required: readonly string[];
@@ -87,8 +87,9 @@ export function withTaskHost<T>(
 }
 
 /**
- * Connects at the first call of `open`, so that a mistake found before starts no host. A host that ends is started
- * again until `releaseHost` is called. Call that before waiting for jobs, or the wait would undo `reelhost stop`.
+ * Calls `use` with `open`, which connects to the host at its first call, so that a usage error found earlier starts no
+ * host. If the host ends, it is started again, until `use` calls `releaseHost`. Call that before waiting for jobs, or
+ * the wait would restart a host that `reelhost stop` has stopped.
  */
 export async function withTaskHostOnDemand<T>(
   options: HostChoice & { readonly step?: string },
@@ -176,7 +177,10 @@ export async function lookUpTask(client: BrokerClient, task: string, awaitsAny =
   }
 }
 
-/** Names the unconnected components. If one has exited, it points to the log, which has its last output. */
+/**
+ * Names the components that have not connected. If one has exited, the text suggests `reelhost logs`, which shows its
+ * last output.
+ */
 function describeAbsent(parts: readonly UpPartStatus[]): string {
   const names = parts.map(({ name, lastExit }) =>
     lastExit ? `${name}, which last ended with ${lastExit.signal ?? `exit code ${lastExit.code}`}` : name,
@@ -205,7 +209,11 @@ export function adviceFor(task: string, names: readonly string[]): string {
   return `this host has: ${names.slice(0, MAX_NAMES_SHOWN).join(', ')}${names.length > MAX_NAMES_SHOWN ? ', …' : ''}`;
 }
 
-/** Checks the required arguments. `where` begins the message. @throws CommandError usage if one is missing */
+/**
+ * Checks that `args` has all the arguments that the task requires.
+ * @param where a prefix for the error message, such as "line 3: "
+ * @throws CommandError usage if one is missing
+ */
 export function requireArguments(task: string, { required, isSent }: TaskFacts, args: RawJson, where = ''): void {
   const given = required.length === 0 ? [] : Object.keys(fieldsOf(args.value()));
   const missing = required.filter((name) => !given.includes(name)).map((name) => `"${name}"`);

@@ -1,7 +1,7 @@
 /**
  * Decides whether the words after `submit --` name a task or a command. Up to 0.2.0 they were always `TASK [JSON]`, and
- * the job waited for an executor that connected later. `TASK JSON` keeps that meaning. A name alone keeps it if the host
- * or its journal knows the task, and is a command otherwise.
+ * the job waited for an executor that connected later. For compatibility, `TASK JSON` still means a task. A name alone
+ * means a task if the host or its journal knows that task, and otherwise a command.
  */
 import { commandLine } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
@@ -22,7 +22,7 @@ import { lookUpTask, type TaskFacts } from './task-host.js';
 const NEW_FLAGS = ['stdin', 'follow', 'at', 'runIf', 'outputs', 'noOutputs', 'mergeOutput'] as const;
 /** Matches a versioned task name, such as `acme.transcribe.v1`. */
 const VERSIONED_KEY = /^[\w.-]+\.v\d+$/;
-/** How many of the newest jobs are read for a name that the broker has not recorded as a task. */
+/** If the broker has not recorded a name as a task, this many of the newest jobs with that task name are checked. */
 const JOBS_READ = 100;
 
 type TaskFlags = CommandFlags & { readonly jsonl?: string; readonly stdin?: string; readonly follow?: boolean };
@@ -99,7 +99,7 @@ async function isRecordedTask(client: BrokerClient, task: string): Promise<boole
   try {
     return (await inspect(client, 'tasks', { tasks: [task] })).data.includes(task);
   } catch (error) {
-    // Brokers before 0.5.0 record no names.
+    // Brokers before 0.5.0 record no task names, and reject this request.
     if (codeOf(error) === 'invalid_inspect') return false;
     throw error;
   }

@@ -14,14 +14,14 @@ export async function warnOfUnappliedEdits({ up, parts, isNamed }: TaskFacts): P
   // Skip an unknown task, whose own warning advises a reload. Skip a stopping host too, because its next start reads
   // the configuration and the scripts again.
   if (!isNamed || up === null || up.stopping === true || !isUpAlive(up)) return;
-  // No warning is printed inside a job, so do not wait for these files there.
+  // Inside a job these warnings are never printed, so do not spend time reading the configuration and the scripts.
   if (enclosingJob() !== undefined) return;
   const warnings = await Promise.all([editedConfigWarnings(up), editedScriptWarnings(up, parts)]);
   printSetupWarnings(warnings.flat());
 }
 
 async function editedConfigWarnings({ config, source }: UpStatus): Promise<Trouble[]> {
-  // A host that was started on demand has just been reloaded by `submit`.
+  // Skip a host that was started on demand, because `submit` has just reloaded it if its file had changed.
   if (config === LOCAL_HOST || source === undefined) return [];
   return (await answersSoon(source.file)) && hasOtherText(source) === true ? [configChanged(source)] : [];
 }

@@ -2,7 +2,10 @@
 
 const ASCII = /^[ -~]*$/;
 const ZERO_WIDTH = /[\p{Mn}\p{Me}\p{Cf}\p{Cc}\u1160-\u11ff]/u;
-/** East Asian Wide and Fullwidth. Regional indicators are emoji of one cell each. */
+/**
+ * Matches the characters that take two cells: East Asian Wide and Fullwidth characters, and emoji. Regional indicators,
+ * the letters of a flag emoji, are excluded because each takes one cell.
+ */
 const WIDE =
   /(?!\p{Regional_Indicator})[\p{Emoji_Presentation}\u1100-\u115f\u2329\u232a\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97f\uac00-\ud7a3\uf900-\ufaff\ufe10-\ufe19\ufe30-\ufe6f\uff01-\uff60\uffe0-\uffe6\u{16fe0}-\u{1b2ff}\u{1f200}-\u{1f265}\u{20000}-\u{3fffd}]/u;
 

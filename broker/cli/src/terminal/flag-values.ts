@@ -7,7 +7,10 @@ const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, 
 const MAX_DURATION_MS = 36_500 * 86_400_000;
 const DURATION = /^(?:\d+(?:\.\d+)?(?:ms|s|m|h|d)){1,5}$/;
 
-/** "90s", "5m", "1h", "1d12h", "250ms" in milliseconds. @throws InvalidArgumentError saying which forms are understood */
+/**
+ * Parses a duration such as "90s", "5m", "1d12h" or "250ms" into milliseconds.
+ * @throws InvalidArgumentError saying which forms are understood
+ */
 export function parseDurationMs(text: string): number {
   const parts = DURATION.test(text.trim()) ? text.trim().split(/(?<=[a-z])(?=\d)/) : [];
   const value = parts.reduce(

@@ -15,7 +15,7 @@ export interface ScreenEvents {
   readonly quit: () => void;
   /** Receives any other input, as the terminal sends it. */
   readonly input: (text: string) => void;
-  /** Called when the window's size changes. By default, the last lines are drawn again. */
+  /** Called when the window's size changes. By default, the lines of the latest `draw` are drawn again. */
   readonly resize?: () => void;
 }
 
@@ -32,12 +32,13 @@ export class LiveScreen {
     this.#show();
   }
 
-  /** Overwrites the screen with as many of these lines as fit, the first ones first. */
+  /** Overwrites the screen with these lines. Lines beyond the last row are dropped. */
   draw(lines: readonly string[]): void {
     this.#lines = lines;
     if (!this.#isShown) return;
     const { rows, columns } = screenSize();
-    // After a full line the cursor stays on the last cell, which an erase would clear.
+    // Erase the rest of a row only after a short line. After a full line the cursor stays on the last cell, so the
+    // erase would remove the line's last character.
     const shown = lines
       .slice(0, rows)
       .map((line) => `${printable(line, columns)}${widthOf(line) < columns ? '\u001b[K' : ''}`);
@@ -61,7 +62,7 @@ export class LiveScreen {
   }
 
   #show(): void {
-    // Set raw mode first, because that stops a background process before it draws anything.
+    // Set raw mode first. If this process is in the background, the terminal then stops it before it draws anything.
     setRawMode(true);
     this.#isShown = true;
     process.stdout.write(BEGIN);
@@ -88,7 +89,7 @@ export class LiveScreen {
   #stop(pid: number): void {
     this.#restore();
     process.off('SIGTSTP', this.#onStop).kill(pid, 'SIGTSTP');
-    // Here the process has been continued, or was never stopped because the signal is discarded without job control.
+    // This line runs after SIGCONT, or at once if the kernel discarded SIGTSTP because no shell does job control.
     process.on('SIGTSTP', this.#onStop);
     this.#onContinue();
   }

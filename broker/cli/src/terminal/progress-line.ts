@@ -21,7 +21,7 @@ export class ProgressLine {
   #isHidden = false;
   #printedPaused = false;
 
-  /** @param hint what the person can do, at the end of the line */
+  /** @param hint a text at the end of the line that says what the user can do, such as which key to press */
   constructor(
     private readonly name: string,
     private readonly hint: string,

@@ -4,7 +4,10 @@ import { outageIn } from '@reelhost/daemon/internal';
 import { formatTime } from '@reelhost/media/internal';
 import type { ReportedFacts } from '@reelhost/protocol/internal';
 
-/** The text that replaces a job's outage report, because a command explains the outage once for all jobs. */
+/**
+ * The text shown for a job that reports its gateway as unavailable. It omits the details, because the command prints
+ * those once for all jobs.
+ */
 export const FOR_GATEWAY = 'waiting for the gateway';
 
 /** The progress that a program reports. Unknown values are null. */
@@ -54,8 +57,8 @@ function paceOf({ pace, detail }: ProgressFacts): ShownPace {
 }
 
 /**
- * Parses the pace from a report's text. Only the text arrives from an executor or a broker up to 0.8.0, and from a
- * runner through ReelBolt's protocol.
+ * Parses an encode's speed, time left and time written from a progress report's `detail`. A report lacks the `pace`
+ * field if it comes from an executor or a broker up to 0.8.0, or from a runner through ReelBolt's protocol.
  */
 function paceInText(detail: string): ShownPace {
   const [speed, left, time] = [/speed ([\d.]+)x/, /eta ([\d:]+)/, /time ([\d:.]+)/].map(

@@ -12,7 +12,7 @@ import { ExitCode } from '../exit-codes.js';
 /** Installs the check. Call this before anything is printed. */
 export function guardStandardOutput(): void {
   const stream: Writable = process.stdout;
-  // Pipes and terminals are sockets, whose short writes Node continues by itself.
+  // Replace the write only for files. Pipes and terminals are `Socket`s, whose short writes Node completes by itself.
   if (!(stream instanceof Socket)) stream._write = writeAll;
   stream.on('error', exitAfter);
 }
@@ -29,7 +29,8 @@ export async function printOrReport(print: () => void, report: () => Promise<voi
   process.stdout.off('error', exitAfter).on('error', note);
   try {
     print();
-    // A file reports its error within this turn of the event loop. A pipe can fail only by losing its reader.
+    // Wait one turn of the event loop, within which a failed write to a file emits its error. A pipe may fail later,
+    // but only by losing its reader, which is not reported.
     await nextRound();
     if (failure !== undefined && failure.code !== 'EPIPE') await report();
   } finally {

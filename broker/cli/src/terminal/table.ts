@@ -30,7 +30,10 @@ export function cut(text: string, width: number): string {
   return cellsOf(text) <= width ? text : `${firstCells(text, width - 1)}…`;
 }
 
-/** Maps each text to a short form. Texts that would look the same show the place where they start to differ. */
+/**
+ * Maps each text to a form that fits `width`, cut in the middle. If several texts would then look the same, their short
+ * forms show the part where they start to differ.
+ */
 export function shorten(texts: readonly string[], width: number): Map<string, string> {
   const alike = new Map<string, string[]>();
   for (const text of new Set(texts)) {

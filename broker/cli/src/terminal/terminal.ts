@@ -46,12 +46,18 @@ export function colorsFor(stream: { isTTY?: boolean }, flag: ColorFlag): Colors 
   };
 }
 
-/** Whether lines may be redrawn: a terminal that can move its cursor, and no CI log. */
+/**
+ * Whether lines may be redrawn in place. The stream must be a terminal that can move its cursor, and `CI` must be unset
+ * or empty.
+ */
 export function canRedraw(stream: { isTTY?: boolean }, env: NodeJS.ProcessEnv = process.env): boolean {
   return stream.isTTY === true && env['TERM'] !== 'dumb' && (env['CI'] === undefined || env['CI'] === '');
 }
 
-/** One line as it may be written to a terminal, at most `columns` wide. */
+/**
+ * Makes a line safe for a terminal, and cuts it to `columns` cells. Line breaks and tabs become spaces, other control
+ * characters are removed, and the `STYLE` markers become colour codes.
+ */
 export function printable(line: string, columns = Number.POSITIVE_INFINITY): string {
   let left = columns;
   const parts = line.split(STYLE).map((part, at) => {
@@ -83,7 +89,7 @@ export function lineWidth(): number {
   return process.stdout.isTTY ? process.stdout.columns || COLUMNS : Number.POSITIVE_INFINITY;
 }
 
-/** What decides how wide a line may be. */
+/** The properties of an output stream that decide how wide a line may be. */
 interface Width {
   readonly isTTY?: boolean;
   readonly columns?: number;
@@ -169,7 +175,10 @@ export function oneLineJson(text: string): string {
   return text.replace(/[\t\r\n]/g, '');
 }
 
-/** Writes JSON text whose only white space is spaces and line feeds. */
+/**
+ * Prints JSON text, and escapes the characters that could control a terminal. The text must have no tabs or carriage
+ * returns between its tokens, because those would be escaped too.
+ */
 export function printJsonText(text: string): void {
   const safe = text.replace(OBEYED, (character) => (character === '\n' ? character : escapeCharacter(character)));
   process.stdout.write(`${safe}\n`);

@@ -12,8 +12,8 @@ export function idsIn(message: string): string[] {
 
 /**
  * Shortens the job ids in the reason for a wait so that it fits on a line, and replaces the names of internal tasks.
- * The id in "job ID has ended without a report" stays whole. Such a job may come from a Tay client, which lets the
- * broker generate ids, and their first 8 characters stay the same for 65 s.
+ * The id in "job ID has ended without a report" stays whole, because its short form may be ambiguous. Such a job may
+ * come from a Tay client, whose ids the broker generates, and their first 8 characters stay the same for 65 s.
  */
 export function withShortIds(message: string, formatId?: NamedIdFormat): string {
   return message
@@ -22,7 +22,10 @@ export function withShortIds(message: string, formatId?: NamedIdFormat): string 
     .replace(/(?:an executor that serves |executor task:)reelhost\.command(?:-uses)?\.v1/g, 'the command executor');
 }
 
-/** Extracts the advice to restart an executor from the end of a reason. A list has no space for that advice. */
+/**
+ * Extracts the advice to restart an executor from the end of the reason for a wait. `jobs` prints it separately,
+ * because a row of its list has no space for it.
+ */
 export function restartAdvice(message: string): string | undefined {
   return /; ((?:an attempt of job|job|executor) [^;]+; if [^;]+, a restart of that executor frees [a-z ]+)$/.exec(
     withShortIds(message),

@@ -9,7 +9,7 @@ const GAP = '  ';
 const OWNER_WIDTH = 'gateway'.length;
 const TIME_WIDTH = '59m ago'.length;
 const MIN_NAME_WIDTH = 12;
-/** The name's share of the width that is left for the name and the status. */
+/** The name column's share of the width that the name and status columns have together. */
 const NAME_SHARE = 0.5;
 /** Once the status has this width, further space goes to a name that needs it. */
 const ENOUGH_STATUS = 48;

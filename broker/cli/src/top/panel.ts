@@ -13,7 +13,10 @@ export const LISTS = ['running', 'waiting', 'failed'] as const;
 export type ListName = (typeof LISTS)[number];
 type Lists = Readonly<Record<ListName, readonly JobRow[]>>;
 
-/** A `reelhost` command to run. Commands with the same `subject` must run in order. */
+/**
+ * A `reelhost` command to run. `subject` is the id of the job that it acts on, or `HOST`. Commands with the same
+ * subject must run in order.
+ */
 export interface Command {
   readonly name: 'cancel' | 'retry' | 'priority' | 'pause' | 'resume';
   readonly args: readonly string[];
@@ -40,7 +43,10 @@ export interface Panel {
   /** False if standard input is no terminal. */
   readonly hasKeys: boolean;
   readonly snapshot: Snapshot;
-  /** The snapshot's lists. A selected job that has left them keeps its position. */
+  /**
+   * The lists on the screen. They are the snapshot's, except that a selected job that is no longer in any of them stays
+   * at its old position.
+   */
   readonly lists: Lists;
   readonly selection: { readonly id: string; readonly list: ListName; readonly index: number } | null;
   readonly prompt: Prompt | null;
@@ -126,7 +132,7 @@ function press(panel: Panel, key: Key): Step {
     return { panel: { ...panel, output: null } };
   if (key === 'q' || key === 'Q') return { panel, effect: 'quit' };
   if (key === 'escape') return { panel: { ...panel, selection: null, lists: panel.snapshot } };
-  // Refuse a second `pause`, because it would continue the suspended jobs.
+  // Refuse `pause` during a pause, because it would replace a `pause --now` and so continue the suspended jobs.
   if (key === 'p' && panel.snapshot.host.work.code === 'owner')
     return refuse(panel, 'The host is paused already; u resumes it.');
   if (key === 'p') return run(panel, { name: 'pause', args: [], subject: HOST });

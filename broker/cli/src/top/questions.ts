@@ -31,7 +31,10 @@ export function cancelQuestion(host: HostStatus, { id, shortId, name }: JobRow):
   return `${isReplayed ? 'Hand back' : 'Cancel'} ${shortId}, ${name}?`;
 }
 
-/** Returns the bridge's jobs that are not ending, even if the bridge is down, because the next one takes them over. */
+/**
+ * Returns the bridge's jobs that are not ending. They count even if the bridge is down, because its next process takes
+ * them over.
+ */
 function heldJobs({ bridge }: HostStatus): BridgeJob[] {
   return bridge.jobs.filter(({ ending }) => !ending);
 }

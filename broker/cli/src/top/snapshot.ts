@@ -36,7 +36,7 @@ export interface JobRow {
   readonly suspended?: boolean;
   /** What the job is doing, what it waits for, or why it failed. */
   readonly status: string;
-  /** The job's start time, moved later by the time that it was suspended. For a waiting job, when it was submitted. */
+  /** The job's start time, plus the time that it has spent suspended. For a waiting job, when it was submitted. */
   readonly since: number | null;
   readonly endedAt: number | null;
   readonly progress: Progress | null;
@@ -71,7 +71,7 @@ export interface SnapshotQuery {
 
 type Lists = Pick<Snapshot, 'running' | 'waiting' | 'unlisted' | 'failed' | 'selected'>;
 
-/** This is the size of the broker's largest page. */
+/** The maximum number of waiting jobs to read, which is the most that the broker returns in one page. */
 const MAX_WAITING = 500;
 const MAX_FAILURES = 20;
 const FAILURES_WITHIN_MS = 86_400_000;
@@ -88,7 +88,10 @@ export class SnapshotReader {
 
   constructor(private readonly options: PathOptions) {}
 
-  /** The paths of the host on the screen. Pauses and output use its state directory, so the socket is not enough. */
+  /**
+   * The paths of the host that `top` shows. Once the broker has answered, they lead to its state directory too, because
+   * pausing the host and reading a job's output need more than the socket.
+   */
   get places(): PathOptions {
     return this.#located ?? this.options;
   }
@@ -139,8 +142,8 @@ export class SnapshotReader {
   }
 
   /**
-   * Returns the format of unique short ids. It is cached until the shown ids change or a job is enqueued, because only
-   * a new job can make an id ambiguous.
+   * Returns a function that shortens the shown jobs' ids without making them ambiguous. It is cached until the shown
+   * ids change or a job is enqueued, because only a new job can make an id ambiguous.
    */
   async #readIds(client: BrokerClient, host: HostStatus, shown: readonly ShownJob[]): Promise<IdFormat> {
     const { generation, counters } = host.broker.stats ?? {};
@@ -207,7 +210,10 @@ async function readNewestWaiting(client: BrokerClient, limit: number): Promise<J
     .slice(0, limit);
 }
 
-/** Reads when each open session began, by the gateway's job id. A running op has only its own start time. */
+/**
+ * Reads when each open session began, keyed by the gateway's job id. A gateway's job is timed from then, because its
+ * running op has only the op's own start time.
+ */
 async function readSessionStarts(client: BrokerClient): Promise<Map<string | null, number | null>> {
   const { data } = await inspect(client, 'sessions', { state: 'open' });
   return new Map(

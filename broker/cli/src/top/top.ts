@@ -15,7 +15,8 @@ import { render } from './view.js';
 
 const REFRESH_MS = 1_000;
 /**
- * This many waiting jobs are read beyond the screen, so that a held key does not reach the list's end between reads.
+ * How many extra waiting jobs are read while one is selected, so that holding down an arrow key does not reach the end
+ * of the list before the next read.
  */
 const READ_AHEAD = 100;
 const OUTPUT_POLL_MS = 250;
@@ -36,7 +37,9 @@ export async function top(options: PathOptions & { color: ColorFlag }): Promise<
 class Driver {
   readonly #ended = new AbortController();
   readonly #screen: LiveScreen;
-  /** The last command of each subject, while it runs. */
+  /**
+   * For each `Command.subject`, the most recent command that has not ended. The subject's next command waits for it.
+   */
   readonly #commands = new Map<string, Promise<void>>();
   /** Abort this to end the sleep and read the host at once. */
   #sleep = new AbortController();

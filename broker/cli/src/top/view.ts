@@ -20,9 +20,12 @@ const ROUNDS: readonly Readonly<Record<SectionName, number>>[] = [
   { running: ALL, waiting: 12, resources: ALL, failed: 6 },
   { running: ALL, waiting: ALL, resources: ALL, failed: ALL },
 ];
-/** Below this height only jobs and one line for keys or a prompt are shown. */
+/**
+ * A screen with fewer rows omits the column headings and the selected job's details. Its footer shows only a prompt, a
+ * message or one line of keys.
+ */
 const MIN_FULL_ROWS = 12;
-/** From this height, the selected job gets a third row. */
+/** From this height, the footer has three rows instead of two for the selected job's details or a prompt. */
 const MIN_TALL_ROWS = 30;
 /**
  * The largest fraction of the screen's rows that the notices at the top may fill. The same limit applies separately to
@@ -165,7 +168,10 @@ function wrap(text: string, columns: number): string[] {
   return foldedWords(text.split(' '), columns).map((line) => cut(line, Math.max(1, columns)));
 }
 
-/** Drops the middle of a text that needs more rows: similar commands tend to differ in their last arguments. */
+/**
+ * Wraps a text into at most `rows` lines. If it needs more, its middle is dropped, because similar commands tend to
+ * differ in their last arguments.
+ */
 function wrapBothEnds(text: string, columns: number, rows: number): string[] {
   const lines = wrap(text, columns);
   if (lines.length <= rows || rows < 2) return lines.slice(0, rows);

@@ -1,4 +1,4 @@
-/** Runs an owner's executor at the host's CPU priority. */
+/** Runs an owner's executor at its configured CPU priority. */
 
 import type { ChildProcess } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -8,7 +8,7 @@ import { NICENESS } from '@reelhost/daemon/platform';
 import type { PartPlan } from '../../config/part.js';
 import { missingProgram } from '../plan/part-check.js';
 
-/** The delay before a retry, because Linux limits how often a user may change a session's priority. */
+/** The delay before a retry of setting a Unix session's priority. Linux limits how often a user may change it. */
 const SESSION_RETRY_MS = 110;
 
 /** Returns the command to spawn, wrapped so that it runs at the plan's CPU priority. */
@@ -19,8 +19,8 @@ export function commandOf(plan: PartPlan): [file: string, args: readonly string[
 }
 
 /**
- * Lowers the priority of a child and of its session. Linux divides the CPU between sessions first, and each component
- * has its own session.
+ * Lowers the CPU priority of a child process and of its Unix session (its autogroup). Both are needed, because Linux
+ * divides the CPU between sessions first, and each component has its own session.
  */
 export function lowerPriority(child: ChildProcess, priority: PartPlan['cpuPriority'] = 'normal'): void {
   if (priority === 'normal' || child.pid === undefined || (child.exitCode ?? child.signalCode) !== null) return;

@@ -1,4 +1,4 @@
-/** Records the script with which each executor's process has started, so that a command can tell that it was edited. */
+/** Records the script that each executor's process started with, so that a command can warn of later edits to it. */
 import { fingerprintOf } from '../../client/health/edited-scripts.js';
 import type { LoadedScript } from '../../client/state-dir/status-file.js';
 import type { PartView } from '../../config/part.js';
@@ -22,7 +22,8 @@ export class LoadedScripts {
       if (part.isOurs || part.kind !== 'executor' || part.state.phase !== 'running') continue;
       const { pid } = part.state;
       this.#scripts.set(pid, known.get(pid) ?? null);
-      // Ignore a failed read, as when the host's working directory was removed. Only the warning of an edit is lost.
+      // Ignore a failed read, as when the host's working directory was removed. The only effect is that a later edit of
+      // the script causes no warning.
       if (!known.has(pid)) this.#read(part, pid).catch(() => undefined);
     }
     return [...this.#scripts.values()].filter((script) => script !== null);

@@ -20,8 +20,8 @@ export interface UpOutput {
 }
 
 /**
- * Where log lines come from: a component's name, or a process that serves several components. A line of such a process
- * names its component if it concerns only one.
+ * The source of log lines: a component's name, or the process that serves several components. A line from that process
+ * names a component in its `part` field if it concerns only that one.
  */
 export type LogSource = string | { readonly served: () => readonly string[] };
 
@@ -33,7 +33,7 @@ type Show = (event: LoggedEvent, line: string) => void;
 
 /**
  * Creates the output of `up`.
- * @param stream standard error, or null if the host's log is enough
+ * @param stream standard error, or null to write only to the host's log
  * @param logLevel with debug and trace, a terminal shows every event
  */
 export function upOutput(stateDir: string, stream: NodeJS.WriteStream | null, logLevel: string): UpOutput {
@@ -61,7 +61,10 @@ export function upOutput(stateDir: string, stream: NodeJS.WriteStream | null, lo
   };
 }
 
-/** Returns the text of an error that a component has logged. A job's error does not count as its executor's. */
+/**
+ * Returns the event's text if the event is a component's own error, and otherwise null. An error that a job has logged
+ * does not count as its executor's.
+ */
 export function ownErrorOf(event: LoggedEvent): string | null {
   return event.level >= LEVELS.error && event.event !== 'job.log' ? textOf(event['reason'] ?? event['msg']) : null;
 }

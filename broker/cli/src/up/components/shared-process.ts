@@ -1,6 +1,6 @@
 /**
- * Manages the one process that serves all tasks. To the supervisor and the broker each task is a component of its own,
- * which a message starts and stops. The process starts with its first task and ends with its last.
+ * Manages the one process that serves all command tasks. To the supervisor and the broker each task is a component of
+ * its own, which an IPC message starts and stops. The process starts with its first task and ends with its last.
  *
  * The process runs at the highest CPU priority that any of its tasks has. The programs of the tasks with that priority
  * inherit it, and need no `nice`. A process cannot raise its own priority, so a second process starts if a reload adds
@@ -75,7 +75,10 @@ export class SharedProcess {
     this.#send({ type: 'stop', part: name });
   }
 
-  /** Ends the process after its last task. That task stays a member, so it counts as stopped only after the exit. */
+  /**
+   * Ends the process after its last task has ended. That task stays in `members`, so the supervisor counts it as
+   * stopped only after the process has exited.
+   */
   #close(exitCode: number): void {
     this.exitCode = exitCode;
     this.#isClosing = true;
