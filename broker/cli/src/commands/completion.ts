@@ -63,8 +63,9 @@ function levelOfProgram(path: string, words: readonly string[]): CommandLevel {
 }
 
 /**
- * Builds the bash script. If it offers no words, the shell offers files. It offers none after "--", because those words
- * belong to another program. Its variables avoid names that are special to zsh, such as "path" and "words".
+ * Builds the bash script. Where the script suggests no words, the shell completes file names instead. That is always so
+ * after "--", because the rest of the line belongs to another program. The script avoids variable names that are
+ * special to zsh, such as "path" and "words".
  */
 function forBash(levels: readonly CommandLevel[]): string {
   const arms = levels.flatMap(({ path, options }) =>

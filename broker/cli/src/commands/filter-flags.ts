@@ -36,8 +36,8 @@ function addTask(name: string, before: readonly string[] = []): string[] {
 }
 
 /**
- * Rejects a blank text, as from an unset variable, because it would select almost every job. A text of invisible
- * characters counts as blank, because the search ignores them.
+ * Parses the value of `--find`. It rejects blank text, such as an unset shell variable gives, because that would select
+ * almost every job. Invisible characters count as blank, because the search ignores them.
  */
 function parseFind(text: string, before: string | undefined): string {
   if (before !== undefined) throw new InvalidArgumentError('Give --find only once.');

@@ -27,7 +27,7 @@ export function withDependencyFlags(command: Command): Command {
     });
 }
 
-/** Adds `--name` and `--step`. `others` are the command's own flags that a step cannot have. */
+/** Adds `--name` and `--step`. `others` names further flags of the command that cannot be combined with `--step`. */
 export function withNameFlags(command: Command, stepHelp: string, others: readonly string[]): Command {
   const step = new Option('--step <name>', `wait for it as a step of the job that this runs in; ${stepHelp}`)
     .argParser((text) => parseName(text, MAX_STEP_NAME_BYTES))
@@ -42,7 +42,7 @@ function parseName(text: string, maxBytes: number): string {
   throw new InvalidArgumentError(`Give 1 to ${maxBytes} bytes without control characters.`);
 }
 
-/** Parses an integer, whose range the receiver checks. @throws InvalidArgumentError */
+/** Parses an integer flag. Its range is checked later, where the value is used. @throws InvalidArgumentError */
 export function parseInteger(text: string): number {
   if (!/^[+-]?\d{1,15}$/.test(text)) throw new InvalidArgumentError('Give a whole number.');
   return Number(text);
@@ -57,7 +57,7 @@ function addResources(list: string, before: Record<string, number> = {}): Record
   return { ...before, ...Object.fromEntries(entries) };
 }
 
-/** Adds the flags for chunks and the fleet. */
+/** Adds `--chunk`, which splits an encode into chunks, and the flags that send an encode to a gateway's runners. */
 export function withDistributionFlags(command: Command): Command {
   const options = [
     new Option(

@@ -1,5 +1,6 @@
 /**
- * Declares `status` and `jobs`, which scripts and monitors poll, so that they can be loaded without the other commands.
+ * Declares `status` and `jobs`. Scripts and monitors run them often, so they have their own module, which loads without
+ * the other commands.
  */
 import type { JobsOptions } from '../jobs/jobs.js';
 import { parseCount } from '../terminal/flag-values.js';

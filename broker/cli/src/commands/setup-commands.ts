@@ -107,8 +107,8 @@ export function declareSetupCommands(maker: CommandMaker): void {
       process.stdout.write((await import('./completion.js')).completionScript(shell, maker.program));
     });
 
-  // main.ts hands complete `executor` and `argv` command lines to their programs, so these two only explain an
-  // incomplete one.
+  // These two commands only print help or a usage error. main.ts runs `executor NAME` and `argv check` itself, so only
+  // an incomplete command line gets here.
   maker.program
     .command('executor', { hidden: true })
     .usage('NAME [options]')

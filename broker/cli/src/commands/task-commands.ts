@@ -48,7 +48,8 @@ export function declareTaskCommands(maker: CommandMaker): void {
     .option('--json', 'print one JSON line per job');
   withTask(submit, '[task]').action(async (task: string | undefined, operands: string[], options: SubmitOptions) => {
     if (task === undefined && options.batch === undefined) submit.error("error: missing required argument 'task'");
-    // Reject a start time in the past, except for a step, because a script that runs again repeats its steps' times.
+    // Reject a start time in the past. A step is exempt, because a script that runs again submits its steps again with
+    // the same times, which may have passed by then.
     for (const flag of options.step === undefined ? (['at', 'delay'] as const) : []) {
       const start = options[flag];
       if (start instanceof Date && start <= new Date())
@@ -232,7 +233,10 @@ function isAfterSeparator({ program }: CommandMaker, words: readonly string[]): 
   return (program as Command & { rawArgs: string[] }).rawArgs.at(-1 - words.length) === '--';
 }
 
-/** Adds a hint to the parse errors that a missing `--` can cause, since a command's flags are then parsed as ours. */
+/**
+ * Adds a hint to the parse errors that a missing `--` can cause. Without `--`, the flags of the submitted command are
+ * parsed as reelhost's own.
+ */
 function withSeparatorHint({ program }: CommandMaker, error: string): string {
   const hasSeparator = (program as Command & { rawArgs: string[] }).rawArgs.includes('--');
   const isRelevant = !hasSeparator && /^error: (?:unknown option|missing required argument)/.test(error);
@@ -249,7 +253,8 @@ function collect(value: string, before: string[] = []): string[] {
 }
 
 function withTask(command: Command, task = '<task>'): Command {
-  // `--no-outputs` must not negate `--outputs`, because Commander would then let the last flag win without a conflict.
+  // Make `--no-outputs` a flag of its own. If it were the negation of `--outputs`, Commander would accept both together
+  // and use the last one, instead of reporting a conflict.
   const noOutputs = new Option('--no-outputs', 'do not sync what a command wrote to disk').conflicts('outputs');
   noOutputs.negate = false;
   return withJobFlags(command)

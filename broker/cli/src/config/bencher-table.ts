@@ -10,8 +10,8 @@ const HttpUrl = z
   .refine((text) => new URL(text).username + new URL(text).password === '', 'must not contain a user name or password');
 
 /**
- * A string that is not a runner key. Settings appear in arguments, errors and `status`, so a misplaced key must be
- * rejected here.
+ * A string that must not contain a runner's secret key. A key that was pasted into the wrong setting would leak,
+ * because settings appear in command lines, errors and `status`.
  */
 const NoKey = z
   .string()

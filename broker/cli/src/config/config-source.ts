@@ -23,7 +23,7 @@ export function hasChanged(source: ConfigSource): boolean {
 /** Whether the file's text differs from what the host read. Undefined if it is missing, or is another user's. */
 export function hasOtherText({ file, digest }: ConfigSource): boolean | undefined {
   try {
-    // Reading a pipe or a terminal would block.
+    // Read only a regular file, because reading a pipe or a terminal would block.
     return statSync(file).isFile() && digestOf(readOwnedSettings(file)) !== digest;
   } catch {
     return undefined;

@@ -16,7 +16,10 @@ const Bridge = z
   .strictObject({
     enabled: z.boolean().default(true),
     gateway: z.url({ protocol: /^wss?$/, error: 'must be a wss:// address' }).optional(),
-    /** The ReelBolt platform that paired this host. It is not the gateway, and `leave` needs it. */
+    /**
+     * The address of the ReelBolt platform that paired this host, as opposed to its gateway. `leave` removes the device
+     * there.
+     */
     platform_url: z.url({ protocol: /^https?$/, error: 'must be an https:// address' }).optional(),
     insecure_dev: z.boolean().default(false),
     device_id: z.string().min(1).optional(),
@@ -29,7 +32,7 @@ const Bridge = z
     /** The owner's free-form labels, which jobs can require of a host. */
     labels: z.array(z.string().min(1)).default([]),
     ca_file: z.string().optional(),
-    /** The gateway serves media files itself, at an address that is not public. */
+    /** Whether jobs may use the gateway as an https object store, even if its address is private. */
     serves_files: z.boolean().default(false),
     /** Whether `idle_stop_sec` stops idle executors even though the host works for a gateway. */
     standby: z.boolean().default(false),
@@ -76,12 +79,12 @@ const Guest = z.strictObject({
   stay_awake: z.boolean().default(NO_GUEST.stay_awake),
 });
 
-/** The source cache of our executors. Without a size, they choose the default. */
+/** The `[cache]` table, which limits the source cache's size. Without `max_gib`, the executors use their default. */
 const Cache = z.strictObject({ max_gib: z.number().min(0).max(1_000_000).optional() });
 
 const Broker = z.strictObject({ enabled: z.boolean().default(true), args: z.array(z.string()).default([]) });
 
-/** The format of the file. A file without `version` has format 1. */
+/** The newest version of the file's format that this release reads. A file without `version` has version 1. */
 export const CONFIG_VERSION = 1;
 
 export const Config = z
@@ -127,7 +130,7 @@ const TABLES: Readonly<Record<PropertyKey, { readonly shape: object }>> = {
   broker: Broker,
 };
 
-/** The keys of a table in the file, or of the file itself. */
+/** Returns the keys that a table may have, or the file's top-level keys if `table` is undefined. */
 export function keysOf(table: PropertyKey | undefined): string[] {
   return Object.keys(table === undefined ? Config.shape : (TABLES[table]?.shape ?? {}));
 }

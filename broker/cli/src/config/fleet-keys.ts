@@ -1,5 +1,6 @@
 /**
- * Validates the keys by which a host offers a task to its gateway, or sends one there. See docs/guides/fleet-tasks.md.
+ * Validates the configuration keys that offer a task to the host's gateway, or that send a task's jobs to a gateway.
+ * See docs/guides/fleet-tasks.md.
  */
 import { commandTaskProblem, jobPlaceholdersOf, parseArgument, placeholdersOf } from '@reelhost/daemon/command-task';
 import { DEFAULT_INPUT_LIMITS, HIGHEST_INPUT_LIMITS, type InputLimits } from '@reelhost/daemon/internal';
@@ -145,7 +146,10 @@ export function* taskProblems(task: TaskKeys): Generator<Problem> {
     yield ['offer', "a gateway's job has no dependency to fill {after.…}"];
 }
 
-/** The placeholders that have `:path`, follow a "/", or share their argument with one of `paths`. */
+/**
+ * Returns the names of the command's placeholders whose values become part of a path. A placeholder counts if it
+ * follows a "/", or if its argument contains a `:path` placeholder or one that `paths` names.
+ */
 function namesInPaths(command: readonly string[], paths: readonly string[]): Set<string> {
   const names = command.map(parseArgument).flatMap((parts) => {
     const hasPath = parts.some((part) => typeof part !== 'string' && (part.isPath || paths.includes(part.name)));

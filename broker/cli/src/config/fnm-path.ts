@@ -1,11 +1,14 @@
-/** Ensures that the `PATH` which a service or a queued command stores still finds a Node that fnm has installed. */
+/**
+ * Keeps Node findable in the `PATH` that is stored for a service or a queued command, if the version manager fnm has
+ * installed Node.
+ */
 import { readlinkSync } from 'node:fs';
 import { delimiter, dirname, join, resolve } from 'node:path';
 
 /**
- * fnm's entry in `PATH` is a link that disappears at a reboot or the last logout, so this inserts its target after it.
- * The link stays first, so that `fnm use` works in a job. Only one level is read, so that an alias such as `default`
- * follows an upgrade of Node.
+ * Inserts the target of fnm's symbolic link into `PATH`, after the link, because the link disappears at a reboot or the
+ * last logout. The link stays first, so that `fnm use` works in a job. The target is not resolved further, so that an
+ * alias such as `default` still follows an upgrade of Node.
  */
 export function addFnmTarget(env: NodeJS.ProcessEnv): void {
   const { FNM_MULTISHELL_PATH: link, PATH: path = '' } = env;

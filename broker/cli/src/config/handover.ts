@@ -15,9 +15,9 @@ interface DaemonModule {
 }
 
 /**
- * Tells a child to change its working directory to `/`, because the folder of `up` may be deleted. The child still
- * starts in that folder, so that Node and the loader resolve the relative paths in variables such as NODE_OPTIONS and
- * LD_LIBRARY_PATH.
+ * The environment variable that tells a child of `up` to change its working directory to `/`, because that of `up` may
+ * be deleted. The child still starts in the working directory of `up`, so that Node and the dynamic loader can resolve
+ * relative paths in variables such as NODE_OPTIONS and LD_LIBRARY_PATH.
  */
 export const LEAVE_FOLDER_VARIABLE = 'REELHOST_LEAVE_FOLDER';
 
@@ -100,14 +100,14 @@ async function become(what: string, load: () => Promise<unknown>, argv: string[]
     makePrivateFolder(dirname(socket));
   }
   process.title = `reelhost ${what}`;
-  // If `up` dies, the broker decides itself when to stop, because it must outlast the executors to record their last
-  // reports.
+  // If `up` dies, a daemon stops as on SIGTERM. The broker is the exception: it decides itself when to stop, because it
+  // must outlast the executors to record their last reports.
   const orphaned = what === 'broker' ? parentGone() : undefined;
   if (orphaned === undefined) watchParentPipe();
   const daemon = (await load().catch(explain)) as Partial<DaemonModule>;
   if (typeof daemon.run !== 'function') throw new Error(`the module of reelhost ${what} exports no run()`);
   const code = await daemon.run(argv, orphaned);
-  // A handle that a library left open must not keep the process alive.
+  // Exit explicitly, so that a handle which a library has left open cannot keep the process alive.
   return process.exit(code);
 }
 

@@ -1,6 +1,9 @@
 /** Defines the name and the defaults of a host that a command starts on demand. See client/host/local-host.ts. */
 
-/** Replaces the configuration file's name in logs and in `up.status.json`, and so identifies an on-demand host. */
+/**
+ * The text that an on-demand host has in place of its configuration file's path, in logs and in `up.status.json`.
+ * Commands recognise an on-demand host by it.
+ */
 export const LOCAL_HOST = 'reelhost run';
 /**
  * The default `idle_stop_sec` of an on-demand host, and of a host with `[bridge] standby`. `setup` writes this value

@@ -26,7 +26,8 @@ export const NotifyTable = z.strictObject({
       const add = (message: string): void => context.addIssue({ code: 'custom', message });
       if (program.trim() === '' || /\{\w+\}|^[^/]*\s/.test(program)) add(`${EXAMPLE}; the first is the program alone`);
       if (words.some((word) => word.includes('\0'))) add('cannot contain NUL');
-      // Reject only what looks like a misspelt placeholder, because JSON, awk and `${NAME}` need other braces as text.
+      // Reject a word in braces only if it looks like a misspelt placeholder. Other braces are allowed, because JSON,
+      // awk and `${NAME}` need them.
       for (const [, name = ''] of words.join('\n').matchAll(/(?<!\$)\{ ?(\w{1,8}) ?\}/g)) {
         const meant = nearest(name.toLowerCase(), NAMES);
         if (meant !== undefined && !words.some((word) => word.includes(`{${name}}`) && name === meant))

@@ -1,6 +1,6 @@
 /**
- * Parses the key `offer_args`, which allows a list of values, a range or text for each argument. See
- * docs/reference/fleet-tasks.md, Values.
+ * Parses the key `offer_args`, which says what a sender may pass for each argument of an offered task: a value from a
+ * list, a number in a range, or text. See docs/reference/fleet-tasks.md, Values.
  */
 import type { OfferedArgs, OfferedRange, OfferedText, OfferedValue } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';
@@ -35,7 +35,10 @@ const Range = z
     }),
   );
 
-/** A regular expression. The `offers` component checks its syntax later, so that no command has to load the matcher. */
+/**
+ * The regular expression that a text argument must match. Its syntax is checked later, by the `offers` component, so
+ * that CLI commands need not load the regular expression matcher.
+ */
 const Pattern = z.string('must be a regular expression in quotes');
 
 const Text = z
@@ -45,7 +48,8 @@ const Text = z
   );
 
 /**
- * One entry of `offer_args`. Its keys select the schema, because a union's error would only say that no schema fits.
+ * One entry of `offer_args`. The entry's keys decide whether it is validated as a list, a range or text. A zod union is
+ * not used, because its error would only say that none of the three fits.
  */
 const Entry = z.unknown().transform((value, context): OfferedArg => {
   const refuse = (message: string, path: PropertyKey[] = []): never => {
@@ -70,7 +74,9 @@ const Entry = z.unknown().transform((value, context): OfferedArg => {
 export const OfferArgs = z.record(z.string(), Entry, 'must be a table, such as { lang = ["eng", "deu"] }');
 
 /**
- * Turns the bounds that the file writes as integers into BigInt, so that `{ min = 0.0, max = 1.0 }` allows fractions.
+ * Converts each `min` and `max` in `offer_args` to BigInt if the file writes it as an integer. The usual parse cannot
+ * tell `1` from `1.0`, but `{ min = 0, max = 1 }` allows only integers, while `{ min = 0.0, max = 1.0 }` allows
+ * fractions too.
  * @param json the result of parsing `toml` in the usual way; it is changed in place
  */
 export function markWholeBounds(json: Record<string, unknown>, toml: string): void {
@@ -96,7 +102,10 @@ export function offeredArgsOf(table: Readonly<Record<string, OfferedArg>> = {}):
   };
 }
 
-/** The negative numbers that the entries allow, as ranges by argument. Undefined if there are none. */
+/**
+ * Returns, for each argument, the negative numbers that `offer_args` allows, as `[min, max]` pairs. Returns undefined
+ * if it allows none.
+ */
 export function negativesOf(table: Readonly<Record<string, OfferedArg>> = {}): Record<string, number[][]> | undefined {
   const rangesOf = (entry: OfferedArg): number[][] => {
     if ('isWhole' in entry) return entry.min < 0 ? [[entry.min, Math.min(entry.max, 0)]] : [];

@@ -12,7 +12,8 @@ export function ownerUmaskVariable(): Record<string, string> {
 }
 
 /**
- * Applies the owner's umask to this process, and so to its jobs. State files have an explicit mode, and stay private.
+ * Applies the owner's umask to this process, and so to its jobs. State files stay private nevertheless, because they
+ * are created with an explicit mode.
  */
 export function takeOwnerUmask(): void {
   const text = process.env[VARIABLE] ?? '';

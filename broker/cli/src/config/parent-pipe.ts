@@ -3,13 +3,16 @@
  * When the pipe ends, the child stops as on SIGTERM. If that takes too long, the process exits.
  */
 
-/** Set in the environment of a child whose standard input is such a pipe. */
+/** The environment variable that tells a child that its standard input is a pipe from `up`. */
 export const PARENT_PIPE_VARIABLE = 'REELHOST_PARENT_PIPE';
 
 /** Longest time from the end of the parent to the end of the child, in milliseconds. */
 const STOP_WITHIN_MS = 15_000;
 
-/** Watches the pipe if the environment announces one. The watch does not keep the process alive. */
+/**
+ * Stops this process when the pipe from `up` closes. It does nothing unless `PARENT_PIPE_VARIABLE` is set, and it does
+ * not keep the process alive.
+ */
 export function watchParentPipe(env: NodeJS.ProcessEnv = process.env): void {
   void parentGone(env).then(() => {
     setTimeout(() => process.exit(1), STOP_WITHIN_MS).unref();
@@ -18,8 +21,8 @@ export function watchParentPipe(env: NodeJS.ProcessEnv = process.env): void {
 }
 
 /**
- * Resolves when the parent's pipe closes, for a child that decides itself when to stop. Never resolves without such a
- * pipe.
+ * Resolves when the pipe from `up` closes, and leaves it to the caller to stop the process. It never resolves if
+ * `PARENT_PIPE_VARIABLE` is not set.
  */
 export function parentGone(env: NodeJS.ProcessEnv = process.env): Promise<void> {
   return new Promise((resolve) => {

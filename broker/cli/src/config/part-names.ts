@@ -1,6 +1,6 @@
 /**
- * Resolves the component names that users give to `restart` and `logs`. Short names are derived from a component's full
- * name, because the log keeps only that.
+ * Resolves the component names that users give to `restart` and `logs`. A short name, such as `stt`, is derived from
+ * the full name, such as `executor stt 2`, because the log records only full names.
  */
 import { COMMAND_TASKS } from '@reelhost/daemon/internal';
 import { nearest } from '@reelhost/daemon/nearest';
@@ -11,7 +11,8 @@ import { COMMAND_PARTS, OFFER_PARTS } from './part.js';
 export type PartTest = (name: string) => boolean;
 
 /**
- * Maps the components for queued commands and offers, which have no block of their own, to their names at the broker.
+ * Maps the components that run queued commands and offered tasks to their executor names at the broker. These
+ * components have no table of their own in the configuration.
  */
 const IMPLIED_EXECUTORS: ReadonlyMap<string, string> = new Map([
   [COMMAND_PARTS.plain, `task:${COMMAND_TASKS.plain}`],
@@ -20,9 +21,9 @@ const IMPLIED_EXECUTORS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Returns a test for the components that `wanted` stands for among `names`: `stt` for all processes of that executor,
- * `stt.2` for one, or a full name such as `task transcribe`. The test also accepts processes of the same executor that
- * are not among `names`.
+ * Looks up a name that the user typed among the full names in `names`, and returns a test for the components that it
+ * selects. `wanted` may be `stt` for all processes of that executor, `stt.2` for one of them, or a full name such as
+ * `task transcribe`. A test for a whole executor also accepts its processes that `names` does not list.
  * @returns undefined for an unknown name
  * @throws CommandError usage for an ambiguous name
  */
@@ -50,7 +51,7 @@ export function unknownPartError(
   return new CommandError(ExitCode.usage, `${subject} has no "${wanted}"${others}; ${next}`);
 }
 
-/** The name without its kind, and without the number of an executor's process. */
+/** Returns a component's name without its kind and its process number, such as `stt` for `executor stt 2`. */
 export function shortName(name: string): string {
   return blockOf(name).replace(/^(?:executor|task|watch) /, '');
 }

@@ -29,7 +29,7 @@ export interface PartPlan {
   readonly isShared?: boolean;
   /** The tasks of a built-in executor, if they are known before it has run. */
   readonly knownTasks?: readonly string[] | undefined;
-  /** A built-in executor that never goes on standby while the host works for a gateway. */
+  /** Whether this built-in executor keeps running while the host works for a gateway, even with `[bridge] standby`. */
   readonly staysReady?: boolean;
   /** The resources that a resident executor's process holds. A change restarts the executor. */
   readonly resident?:
@@ -48,8 +48,8 @@ export interface PartPlan {
   /** The rules that the broker enforces for this executor. A change needs no restart. */
   readonly rules?: ExecutorPolicy;
   /**
-   * A second path to the executor's socket, which disappears when the user logs out. Only an owner's executor can have
-   * one.
+   * A second path to the executor's socket, in the login's runtime directory, which a logout removes. Built-in
+   * executors have no such path.
    */
   readonly loginSocket?: string;
   /** The variables that `pass_env` and `allow_env` name. */
@@ -57,8 +57,8 @@ export interface PartPlan {
 }
 
 /**
- * An environment variable that a component's configuration names. `name` must be the last field, because the redaction
- * of secrets in a status file would remove whatever follows `"API_KEY",`.
+ * An environment variable that a component's configuration names. Keep `name` as the last field: the status file's JSON
+ * is redacted, and the redaction would take whatever follows a name such as `"API_KEY",` for a secret.
  */
 export interface PartVariable {
   /** Whether the component gets this variable from the environment of `up`. */
@@ -70,12 +70,15 @@ export interface PartVariable {
 export const COMMAND_PARTS = { plain: 'commands', withUses: 'commands with resources' } as const;
 
 /**
- * The components that implement `offer`, with their names at the broker. No block of the configuration can have such a
- * name.
+ * The two components that run offered tasks for a gateway, each with its executor name at the broker. No `[[task]]` or
+ * `[[executor]]` can get one of these executor names.
  */
 export const OFFER_PARTS = { offers: 'task:reelhost.offers.v1', transfers: 'task:reelhost.transfers.v1' } as const;
 
-/** The log's name for the process that serves all command tasks. Its lines list those tasks as `parts`. */
+/**
+ * The name under which the log shows the process that serves all command tasks. That process's log lines list the tasks
+ * in the field `parts`.
+ */
 export const SHARED_PART = 'tasks';
 
 /** A component's plan together with its current state. */
@@ -83,7 +86,7 @@ export interface PartView extends PartPlan {
   readonly state: PartState;
   /** The socket path that was passed to the component's latest process. Set only if the socket has two paths. */
   readonly socket?: string | undefined;
-  /** Set for a resident executor. */
+  /** The ids of a resident executor and of its current or next process, for the broker's policy. */
   readonly ids?: Pick<ExecutorPolicy, 'resident_id' | 'start_id'>;
 }
 
@@ -98,8 +101,8 @@ export function defined(env: NodeJS.ProcessEnv): Record<string, string> {
 }
 
 /**
- * Appends a number to duplicate names, as of two watches whose folders have the same name. Logs and states are kept by
- * name.
+ * Makes the components' names unique by appending a number to duplicates, because logs and states are kept by name. For
+ * example, two watches clash if their folders have the same name.
  */
 export function withOwnNames<Named extends { readonly name: string }>(parts: readonly Named[]): Named[] {
   const taken = new Set<string>();

@@ -88,8 +88,8 @@ export function runningHost(options: PathOptions, env: NodeJS.ProcessEnv = proce
 }
 
 /**
- * Returns the socket path that survives a logout if the broker that recorded it is still alive, and otherwise the usual
- * path. Once that broker has ended, another broker may be listening on the recorded path.
+ * Returns the broker's persistent socket, which survives a logout, if the broker that recorded it is still alive.
+ * Otherwise it returns the usual socket, because another broker may now be listening on the persistent path.
  */
 function bestSocket({ socket, lasting }: BrokerAddressFile): string {
   if (!lasting || !existsSync(lasting.socket) || processMark(lasting.pid) !== lasting.mark) return socket;
@@ -104,9 +104,9 @@ function bestSocket({ socket, lasting }: BrokerAddressFile): string {
 }
 
 /**
- * An executor's socket can have two paths: beside the broker's usual socket, and beside its persistent socket. Returns
- * `socket` if it exists, and otherwise the other path if that exists. A job inherits one path, but after a logout, or
- * with its own `/tmp`, it may see only the other.
+ * Returns `socket`, or its other path if `socket` is an executor's socket and only the other path exists. Such a socket
+ * can have two paths: beside the broker's usual socket, and beside the broker's persistent socket. A job inherits one
+ * of them, but after a logout, or with its own `/tmp`, it may see only the other.
  */
 function visibleSocket(socket: string, noted: BrokerAddressFile | null): string {
   const folders = noted?.lasting ? [dirname(noted.socket), dirname(noted.lasting.socket)] : [];
@@ -120,21 +120,25 @@ export function hasJournal(stateDir: string): boolean {
 }
 
 /**
- * Whether `up` can start without a configuration, because none exists or is named, and an earlier host has left a
- * journal.
+ * Whether `up` can start without a configuration file. It can if an earlier host has left a journal, the default file
+ * does not exist, and neither `--config` nor REELHOST_CONFIG is given.
  */
 export function resumesWithoutConfig(options: PathOptions): boolean {
   const { config, stateDir } = hostPaths(options);
   if ((options.config ?? process.env['REELHOST_CONFIG']) !== undefined || !hasJournal(stateDir)) return false;
   try {
-    // Only a missing entry counts, because a broken link or an unreadable folder may hide a configuration.
+    // Treat the file as absent only if its path does not exist at all. A broken link or an unreadable folder may hide a
+    // real configuration.
     return lstatSync(config, { throwIfNoEntry: false }) === undefined;
   } catch {
     return false;
   }
 }
 
-/** The command line that starts a host. `setup` writes a configuration if `up` needs one. */
+/**
+ * Returns the command line that the user should run to start a host. It begins with `setup` if `up` needs a
+ * configuration file and there is none.
+ */
 export function startCommand(options: PathOptions): string {
   const isReady = existsSync(hostPaths(options).config) || resumesWithoutConfig(options);
   return isReady ? 'reelhost up' : 'reelhost setup && reelhost up';

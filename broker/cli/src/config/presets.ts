@@ -1,6 +1,6 @@
 /**
- * Lists the presets, and turns `--preset` into a command. The job plans the real command from the input
- * (@reelhost/media).
+ * Lists the presets, and turns `--preset` into a generic ffmpeg command. The job later plans the real command from a
+ * probe of its input, with @reelhost/media.
  */
 
 import { existsSync, statSync } from 'node:fs';
@@ -17,7 +17,10 @@ import { print, printJson } from '../terminal/terminal.js';
 export interface Preset {
   readonly name: string;
   readonly purpose: string;
-  /** The command without a probe, for `presets --json` and executors that cannot plan. It has `{in}` and `{out}`. */
+  /**
+   * The preset's generic ffmpeg arguments, which do not depend on the input and contain `{in}` and `{out}`.
+   * `presets --json` shows them, and an executor that cannot plan a preset runs them.
+   */
   readonly argv: readonly string[];
 }
 
@@ -63,7 +66,7 @@ export function presetOrder({ preset, dryRun = false, allowDamaged = false }: Pr
   throw new CommandError(ExitCode.usage, '--dry-run needs --preset NAME (see: reelhost presets)');
 }
 
-/** @throws CommandError usage, with the nearest name */
+/** Returns the preset with this name. @throws CommandError usage for an unknown name, suggesting a similar one */
 export function findPreset(name: string): Preset {
   const found = PRESETS.find((preset) => preset.name === name);
   if (found !== undefined) return found;

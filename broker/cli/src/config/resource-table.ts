@@ -60,8 +60,8 @@ export function placeholderProblem(templates: readonly string[], table: Resource
 }
 
 /**
- * Returns an error if a variable of an `[[executor]]` has a `{uses.…}` placeholder for named units, which differ from
- * job to job. Otherwise it returns undefined.
+ * Returns an error if an environment variable of an `[[executor]]` has a `{uses.…}` placeholder for named units, and
+ * otherwise undefined. The units differ from job to job, but the variable is set once for the whole process.
  */
 export function processVariableProblem(value: string, table: ResourceTable): string | undefined {
   const meant = jobPlaceholdersOf([value]).find((name) => {

@@ -17,15 +17,18 @@ export interface SenderFiles {
 export const HOW_TO_JOIN = 'run the line that "reelhost gateway invite --sender NAME" prints';
 
 /**
- * Returns the paths for a gateway, whether or not they exist. `config` is the configuration's path, which need not
- * exist.
+ * Returns the paths of the sender's token and CA certificate for a gateway, whether or not the files exist. `config` is
+ * the configuration file's path, which need not exist either.
  */
 export function senderFiles(config: string, { origin }: URL): SenderFiles {
   const folder = join(dirname(config), 'senders', origin.replace('://', '_'));
   return { folder, tokenFile: join(folder, 'token'), caFile: join(folder, 'authority.pem') };
 }
 
-/** Returns the stored files that exist. Both are undefined unless this host has joined the gateway as a sender. */
+/**
+ * Returns the paths of the token and the CA certificate that `join` has stored for a gateway. A path is undefined if
+ * its file does not exist, and both are if this host has not joined that gateway as a sender.
+ */
 export function storedCredential(
   config: string,
   gateway: string | undefined,

@@ -18,7 +18,7 @@ export function shellScriptWarnings(tasks: readonly TaskConfig[]): { message: st
     const [script = '', ...scriptArgs] = inlineOperands(args);
     const placeholders = filePlaceholders(script, inputs);
     if (placeholders.length === 0) return [];
-    // The first word after the script is $0.
+    // The shell assigns the first argument after the script to $0, so suggest `sh` as a filler if there is none yet.
     const added = scriptArgs.length === 0 ? ['sh', ...placeholders] : placeholders;
     const first = Math.max(scriptArgs.length, 1);
     const edits = placeholders.map((placeholder, at) => `"$${first + at}" for ${placeholder}`).join(' and ');
@@ -30,7 +30,7 @@ export function shellScriptWarnings(tasks: readonly TaskConfig[]): { message: st
   });
 }
 
-/** A shell's script and the words after it if its options include `-c`, and otherwise nothing. */
+/** Returns the script and its arguments from a shell's arguments. Returns an empty list if the shell has no `-c`. */
 function inlineOperands(args: readonly string[]): string[] {
   const operandAt = args.findIndex((word, at) => !/^[-+]/.test(word) && !OPTION_WITH_VALUE.test(args[at - 1] ?? ''));
   const isInline = args.slice(0, operandAt).some((word) => /^-[a-zA-Z]*c/.test(word));

@@ -70,7 +70,9 @@ export function keyFilesOf({ bridge, bencher, model, task, watch }: SandboxHost)
   ].filter((path) => path !== undefined);
 }
 
-/** One line for each `read` or `working_dir` that would show what a sandbox must hide. */
+/**
+ * Returns an error message for each `sandbox.read` path or `working_dir` that would expose what a sandbox must hide.
+ */
 export function grantProblems(host: SandboxHost): string[] {
   return host.task.flatMap((block, at) => {
     if (!block.sandbox) return [];

@@ -1,6 +1,6 @@
 /**
- * Names the time zone of this host as the C library finds it. `Intl` has no name for the zone if TZ is a path or a
- * rule.
+ * Finds the name of this host's time zone in the way that the C library does. `Intl` is not enough, because it has no
+ * name for the zone if TZ is a path or a rule such as `JST-9`.
  */
 import { readFileSync, readlinkSync } from 'node:fs';
 import { dirname, isAbsolute, resolve } from 'node:path';
@@ -10,8 +10,8 @@ const LOCALTIME = '/etc/localtime';
 const MAX_LINKS = 8;
 
 /**
- * Returns the zone's IANA name, or undefined if it has none, as for `TZ=JST-9`. A change while the process runs is
- * noticed.
+ * Returns the IANA name of the host's time zone, or undefined if it has none, as for `TZ=JST-9`. The result is not
+ * cached, so it follows a change of the zone.
  */
 export function hostTimeZone(tz: string | undefined = process.env['TZ']): string | undefined {
   const given = tz?.replace(/^:/, '') ?? LOCALTIME;
@@ -37,8 +37,8 @@ function zoneOfFile(start: string): string | undefined {
 }
 
 /**
- * Names the zone when /etc/localtime is a copy, as in many containers. A name counts only if its file has the same
- * bytes.
+ * Finds the zone's name when /etc/localtime is a copy instead of a link, as in many containers. It tries a few likely
+ * names, and returns the first whose file in /usr/share/zoneinfo has the same bytes.
  */
 function zoneOfCopy(): string | undefined {
   const read = (file: string): string | undefined => {

@@ -3,8 +3,9 @@
  * curly quotes, and the fence of a code block. Text between straight quotes stays as it is.
  */
 
-// Matches quoted text and comments, which stay, and unusual spaces and curly quotes, which are replaced. A closing
-// straight quote is optional, or each unclosed quote in a long line would scan to the line's end again.
+// Matches the unusual spaces and curly quotes that `asMeant` replaces. It also matches text in straight quotes and
+// comments, so that these are skipped. The closing straight quote is optional, because otherwise each unclosed quote in
+// a long line would cause another scan to the line's end.
 const QUOTED_OR_ODD =
   /"(?:\\.|[^"\\\n])*"?|'[^'\n]*'?|#.*|[\u00a0\u2007\u202f\u3000]|[\u201c-\u201f]([^\u201c-\u201f\n]*)[\u201c-\u201f]/g;
 

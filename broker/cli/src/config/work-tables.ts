@@ -93,7 +93,7 @@ export const Executor = z
     resident: z.boolean('must be true or false, without quotes').optional(),
     /** For this long after a resident executor has loaded, its jobs overtake waiting work of equal priority. */
     turn_sec: z.int().min(1).max(DAY_SEC).optional(),
-    /** Who may encode on the GPU. For our ffmpeg executor only. */
+    /** Which jobs may encode on the GPU: none, local ones, or also a gateway's. For our ffmpeg executor only. */
     gpu: z.enum(['off', 'local', 'all']).optional(),
     /** The number of ops that each process runs at once. For our ffmpeg executor only. */
     concurrency: z.int().min(1).max(64).optional(),
@@ -109,7 +109,9 @@ export const Executor = z
     /** The arguments of the offered tasks whose values are paths. */
     inputs: Inputs.optional(),
     ...InputLimitKeys.shape,
-    /** The offered tasks may run twice, although the executor does not declare that. */
+    /**
+     * Whether the gateway's jobs of the offered tasks count as idempotent, even if the executor does not declare that.
+     */
     idempotent: z.boolean().optional(),
     sandbox: z.never(NO_SANDBOX).optional(),
     stop_signal: z.never(NO_STOP_SIGNAL).optional(),
@@ -180,7 +182,7 @@ export const Task = z
     replace: z.boolean('must be true or false, without quotes').optional(),
     /** The limit on a job's processes and threads. */
     max_processes: z.int().min(1).max(4_194_304).optional(),
-    /** The signal that the program, but not its children, receives when `stop_sec` begins. */
+    /** The signal that the program receives at the start of its `stop_sec` grace period. Its children do not get it. */
     stop_signal: z.enum(TASK_STOP_SIGNALS, STOP_SIGNAL).optional(),
     /** Whether the host's gateway may run this task. */
     offer: z.boolean('must be true or false, without quotes').optional(),

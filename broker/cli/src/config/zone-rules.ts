@@ -7,15 +7,18 @@ const WEEK_MS = 7 * 86_400_000;
 const WEEKS_AHEAD = 53;
 const ANSWER_WITHIN_MS = 5_000;
 
-/** Node carries its own rules, which an update of the system's tzdata does not change. */
+/**
+ * The advice for when Node and the system disagree. Node has its own copy of the time zone rules, which an update of
+ * the system's tzdata does not change.
+ */
 export const ZONE_RULES_FIX = "update whichever is older: Node, or the system's tzdata";
 
 /**
- * Describes the first disagreement within the next year. Undefined if there is none, or if GNU `date` or the zone's
- * file is missing.
+ * Compares the zone's UTC offset by Node's rules and by the system's, for each week of the next year, and describes the
+ * first difference. Returns undefined if there is none, or if GNU `date` or the zone's file is missing.
  */
 export async function zoneRulesFault(zone: string, now: number = Date.now()): Promise<string | undefined> {
-  // `date` would treat an unknown zone as UTC.
+  // Skip the comparison if the system does not know the zone, because `date` would treat it as UTC.
   if (!existsSync(join(process.env['TZDIR'] ?? '/usr/share/zoneinfo', zone))) return undefined;
   const times = Array.from({ length: WEEKS_AHEAD }, (_, week) => now + week * WEEK_MS);
   const { failure, stdout } = await runShort('date', ['-f', '-', '+%:z'], {

@@ -8,7 +8,7 @@ export interface GuestFacts {
   readonly timeZone: string;
   /** The time since the last user input. Infinite without a desktop or terminal, and null if it is unknown. */
   readonly idleMs: number | null;
-  /** Null: unknown, or no battery. */
+  /** Whether the computer runs on battery. Null if that is unknown, or if it has no battery. */
   readonly onBattery: boolean | null;
 }
 
@@ -44,8 +44,9 @@ export function whyClosed(rules: GuestRules, facts: GuestFacts): GuestStatusFile
 }
 
 /**
- * Whether to keep the computer awake. With `stay_awake` that is done for work that the rules have not suspended, and
- * for a gateway's lease, which would be lost during sleep. It is never done on battery.
+ * Whether to keep the computer awake. This needs `stay_awake`, and never applies on battery. The computer then stays
+ * awake while jobs run that the `[guest]` rules have not suspended, or while the host holds a gateway's lease, which it
+ * would lose during sleep.
  */
 export function keepsAwake(
   rules: GuestRules,

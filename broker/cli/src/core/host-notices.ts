@@ -61,8 +61,9 @@ export class IdleRule {
 }
 
 /**
- * Decides when `unhealthy` is due, from the results of `reelhost health`. A component that keeps crashing is healthy
- * for seconds in between, so its downtimes are added up until the host has been healthy for a minute.
+ * Decides when `unhealthy` is due, from the results of `reelhost health`. A component that keeps crashing looks healthy
+ * for a few seconds after each restart, so its downtimes are added up. The sum is reset once the host has been healthy
+ * for a minute.
  */
 export class HealthRule {
   #isAnnounced = false;

@@ -1,6 +1,9 @@
 /** Decides a command's next action while it waits for a host. The loops in client/ poll, and carry out the action. */
 
-/** The host that this command has started. `not needed`: another command has started one first. */
+/**
+ * The state of the host that this command has started. `not needed` means that it has exited, because another command
+ * had started a host first.
+ */
 export type OwnHost = 'none' | 'running' | 'killed' | 'failed' | 'not needed';
 
 export interface BrokerAbsence {
@@ -51,20 +54,21 @@ export interface FfmpegAbsence {
 }
 
 /**
- * `end host` means to fail, but first to stop the host if it is idle. The user may fix the fault through PATH or
- * another variable, which only a new host would see.
+ * What a command does next while no executor runs ffmpeg. `end host` is like `fail`, but first stops the host if it is
+ * idle, because only a new host would see a fix that the user makes in PATH or another variable.
  */
 export type FfmpegAction = 'wait' | 'submit' | 'fail' | 'end host';
 
 /** Decides what to do when the broker answers, but no executor runs ffmpeg. */
 export function withoutFfmpeg(seen: FfmpegAbsence): FfmpegAction {
   const { executor, fault, isPastGrace } = seen;
-  // A stopping host does not restart the executor. Unless the host ends soon, submit the job, which then waits at the
-  // broker. A command within a job submits at once, because the host cannot end while that job runs.
+  // A stopping host does not restart the executor. Wait briefly for the host to end, and then submit the job anyway, so
+  // that it waits at the broker. A command within a job submits at once, because the host cannot end while that job
+  // runs.
   if (seen.isStopping) return isPastGrace || seen.isWithinJob ? 'submit' : 'wait';
   const isOverdue = executor === 'unlisted' ? isPastGrace : seen.isLate;
   if (fault === undefined && executor !== 'unusable' && seen.ownHost !== 'failed' && !isOverdue) return 'wait';
-  // Do not end the host for a fault that arose after the executor's start, because a new host might fall back to
-  // running without a sandbox.
+  // End an on-demand host only if its executor could not start properly. A later fault may be a sandbox that has
+  // stopped working, and a new host might then fall back to running without one.
   return (fault?.isAtStart ?? executor === 'unusable') && seen.isOnDemand ? 'end host' : 'fail';
 }

@@ -87,7 +87,7 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
     const what = op === undefined ? `job ${short(jobId)}` : `job ${short(jobId)}: ${op}`;
     if (level >= WARN) return `${what} failed: ${reason ?? code}`;
     if (code === 'cancelled') return `${what}: ${reason}`;
-    // A gateway's job has many ops, so show only one line, at the job's end.
+    // Show no line for each successful op, because a gateway's job has many. Only a whole job's success gets one.
     return op === undefined && code === 'ok' ? `${what} is done after ${seconds(ms)}` : null;
   },
 };
@@ -157,8 +157,9 @@ function detailOf(event: LoggedEvent): string | undefined {
 }
 
 /**
- * Returns the sentence for an event, whose field `part` names its component. If `SENTENCES` has no sentence for the
- * event, this returns null below the level `shownFrom`. From that level on, it shows the event's message or raw fields.
+ * Returns the text to show for a log event, or null to hide the event. An event with a sentence in `SENTENCES` is
+ * always shown. Any other is shown only if its level is at least `shownFrom`, as its component's name followed by its
+ * message, its text from `DETAILS` or its raw fields.
  */
 export function sentenceOf(event: LoggedEvent, shownFrom: number): string | null {
   const sentence = Object.hasOwn(SENTENCES, event.event) ? SENTENCES[event.event] : undefined;
@@ -189,7 +190,8 @@ function seconds(ms: unknown): string {
 /** Shortens an id to a prefix that is long enough to tell jobs apart. */
 function short(id: unknown): string {
   const text = String(id);
-  // A UUIDv7, as Bencher uses, begins with 12 digits of time.
+  // Keep 12 digits of a UUIDv7, such as a Bencher job's id. They are its timestamp, so jobs that are created close
+  // together share the first 8.
   return /^\w{8}-\w{4}-7/.test(text) ? text.slice(0, 13).replace('-', '') : text.slice(0, 8);
 }
 

@@ -21,14 +21,17 @@ export function nameMatcher(patterns: readonly string[]): (name: string) => bool
 }
 
 /**
- * Splits a text into case-folded characters. Accents are composed, because macOS stores them apart. Each character is
- * folded alone, so `?` still matches `ß`.
+ * Splits a text into case-folded characters. It first normalises to NFC, because macOS stores a letter and its accent
+ * as two characters. Each character is folded separately, so `ß`, which becomes `SS`, still matches one `?`.
  */
 function foldedCharacters(text: string): string[] {
   return Array.from(text.normalize('NFC'), (character) => character.toLowerCase().toUpperCase());
 }
 
-/** Backtracks only to the latest `*`, so the steps are bounded by the product of both lengths. */
+/**
+ * Whether the pattern matches the whole name. It backtracks only to the latest `*`, so the number of steps is bounded
+ * by the product of the two lengths.
+ */
 function matches(pattern: readonly string[], name: readonly string[]): boolean {
   let [inPattern, inName] = [0, 0];
   let star: { readonly after: number; end: number } | undefined;

@@ -21,20 +21,23 @@ export interface Notice {
 /** The notice of one job's end, or a summary of several. */
 export interface EndNotice extends Notice {
   readonly state: EndState;
-  /** Identifies this end of the job, because a retried job ends several times. A summary has no key. */
+  /**
+   * A key that distinguishes this notice from others of the same job, which ends again after each retry. A summary has
+   * no key.
+   */
   readonly key?: string;
   /** When the job ended, in Unix milliseconds. A summary has no time. */
   readonly endedAt?: number;
 }
 
-/** The ends of jobs that the broker has reported in one message. */
+/** The ended jobs that the broker has reported in one message. */
 export interface Ends {
   readonly notices: readonly EndNotice[];
   /** How many more jobs have ended in each state, besides those in `notices`. Nothing else is known about them. */
   readonly unlisted: EndCounts;
 }
 
-/** All that a summary needs to know of any number of ends. */
+/** The counts and ids from which the summary of any number of ended jobs is built. */
 export interface EndTally {
   readonly counts: EndCounts;
   /** The id of the first job that ended in each state. */
@@ -49,7 +52,7 @@ export interface NoticeLimits {
   readonly intervalMs: number;
 }
 
-/** A summary gets the first state of this list in which any of its jobs has ended. */
+/** The end states, worst first. A summary's `{state}` is the worst state among its jobs. */
 const WORST_FIRST: readonly EndState[] = ['failed', 'cancelled', 'done'];
 const MAX_VALUE_CHARS = 120;
 
@@ -77,7 +80,7 @@ export class NoticeQueue {
     this.#tally = withEnds(this.#tally, { notices, unlisted });
   }
 
-  /** Drops the waiting ends whose state is not among `states`. */
+  /** Drops the queued notices and counts whose state is not among `states`. */
   keep(states: readonly NoticeState[]): void {
     const { counts, firstIds } = this.#tally;
     this.#listed = this.#listed.filter(({ state }) => states.includes(state));
@@ -87,13 +90,16 @@ export class NoticeQueue {
     };
   }
 
-  /** Milliseconds until {@link take} is due, or null if no end waits. */
+  /** Milliseconds until {@link take} is due, or null if the queue is empty. */
   dueIn(now: number): number | null {
     const { burst, intervalMs } = this.limits;
     return totalOf(this.#tally) === 0 ? null : Math.max(0, this.#fullAt - (burst - 1) * intervalMs - now);
   }
 
-  /** Removes and returns the next notice, or a summary of all waiting ends if they cannot each get their own. */
+  /**
+   * Removes and returns the next notice. If the rate limit does not allow a notice for each queued job, or some jobs
+   * were only counted, it empties the queue and returns one summary instead.
+   */
   take(now: number): EndNotice | undefined {
     const { burst, intervalMs } = this.limits;
     const total = totalOf(this.#tally);
@@ -112,7 +118,7 @@ export class NoticeQueue {
     [this.#listed, this.#tally] = [[], NO_ENDS];
   }
 
-  /** Empties the token bucket, so that the next {@link take} covers all waiting ends. */
+  /** Empties the token bucket, so that the next {@link take} returns one notice for all queued jobs. */
   exhaust(now: number): void {
     this.#fullAt = now + this.limits.burst * this.limits.intervalMs;
   }
@@ -146,8 +152,8 @@ export function summaryOf(tally: EndTally): EndNotice {
 }
 
 /**
- * Returns since when each state has been wanted, after the `on` setting was read at `now` (Unix ms). Without `before`,
- * every state in `on` counts as having always been wanted.
+ * Returns the time since which each end state has been listed in the `on` setting, which was read at `now` (Unix ms).
+ * `before` is the previous result. Without it, the states in `on` count as having always been listed.
  */
 export function nextWanted(before: WantedSince | undefined, on: readonly NoticeState[], now: number): WantedSince {
   const states = END_STATES.filter((state) => on.includes(state));
@@ -158,10 +164,10 @@ export function nextWanted(before: WantedSince | undefined, on: readonly NoticeS
 export function wantedEnds({ notices, unlisted }: Ends, wanted: WantedSince, now: number): Ends {
   const isLeftOut = ({ state, endedAt = now }: EndNotice): boolean => {
     const since = wanted[state];
-    // A time in the future means that the clock was set back, which must not silence new ends.
+    // If `since` is in the future, the clock was set back. Ignore `since` then, so that new jobs are still announced.
     return since === undefined || (endedAt < since && since <= now);
   };
-  // The end times of jobs that are only counted are unknown, so drop a state's count if any of its notices is dropped.
+  // The jobs in `unlisted` have no end time to check, so drop a state's count if any notice of that state is dropped.
   const leftOut = new Set(notices.filter(isLeftOut).map(({ state }) => state));
   return {
     notices: notices.filter((notice) => !isLeftOut(notice)),
@@ -188,7 +194,10 @@ function inert(text: string): string {
   return plain.replace(/^[^\p{L}\p{N}]+/u, '') || 'job';
 }
 
-/** Removes from an encode's title the secrets that a URL may have left: a query, or a stream key as the file name. */
+/**
+ * Returns an encode's title without the secrets that an input or output URL may have put into it: a query string, or a
+ * stream key in place of a file name.
+ */
 export function encodeName(title: string): string {
   const [input = '', output = ''] = title.split(' → ').map((side) => side.split('?')[0]);
   const isFile = (name: string): boolean => /\.\w{2,4}$/.test(name) && !name.includes('@');
