@@ -4,7 +4,10 @@
  */
 import type { Options } from 'execa';
 
-/** Never rejects. `failure` is set unless the program ended with 0. An `env` is the program's whole environment. */
+/**
+ * Runs the program, and never rejects: `failure` is set if the program could not start or did not exit with 0.
+ * `options.env` replaces this process's environment instead of extending it.
+ */
 export async function runShort(
   program: string,
   args: readonly string[],

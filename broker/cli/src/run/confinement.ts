@@ -17,7 +17,7 @@ export interface Confinement {
 export async function readConfinement(client: BrokerClient): Promise<Confinement> {
   const answer = client.isConnected ? await inspect(client, 'runtimes').catch(() => undefined) : undefined;
   const executors = (answer?.data ?? []).filter(({ tasks }) => LOCAL_RUN_TASK in tasks);
-  // An executor reports its sandbox in the attributes of its session tasks, so read all its tasks.
+  // Read all tasks of these executors, because they report their sandbox only in the attributes of session tasks.
   const offers = executors.flatMap(({ name, tasks }) =>
     Object.values(tasks).map(({ attributes }) => {
       const { sandbox, sandboxMissing, sandboxTimedOut } = fieldsOf(attributes);

@@ -50,8 +50,8 @@ export function distributionOf({ chunk: chunkSec, gateway, tokenFile, caFile, or
   const caPath = caFile ?? stored.caFile;
   const ca = caPath === undefined ? undefined : read(expandHome(caPath), '--ca-file').match(CERTIFICATE)?.join('\n');
   if (caPath !== undefined && ca === undefined) throw usage(`--ca-file: ${caPath} has no PEM certificate`);
-  // Pass the token file's path only if the job can open it later. Only this process can read a file such as
-  // `<(pass show gateway)`, and only once.
+  // Store the token file's path in the order only if the job can open that file later. Otherwise pass the token itself,
+  // because only this process can read a file such as `<(pass show gateway)`, and only once.
   const isPersistent = path !== undefined && !/^\/(?:dev|proc)\//.test(path) && statSync(path).isFile();
   const target = { url: url.href.replace(/\/$/, ''), ca, org };
   return isPersistent ? { chunkSec, gateway: { ...target, tokenFile: path } } : { chunkSec, gateway: target, token };

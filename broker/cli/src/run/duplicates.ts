@@ -1,4 +1,7 @@
-/** Finds an unfinished job with the same command. After a reboot, users retype a command whose job resumes anyway. */
+/**
+ * Finds an unfinished job with the same command. Such duplicates arise when a user retypes a command after a reboot,
+ * although its first job resumes by itself.
+ */
 import { commandKey } from '@reelhost/daemon/internal';
 import { jobsWithChunks } from '@reelhost/daemon/kept-chunks';
 import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
@@ -24,8 +27,8 @@ export async function findDuplicateWithChunks(client: BrokerClient, command: Com
 }
 
 /**
- * Warns if an unfinished job has the same command. The caller cannot follow that job instead, because a job without
- * chunks does not notice a replaced input, so its result may be outdated.
+ * Warns if an unfinished job has the same command. The caller still submits a new job, because the input may have been
+ * replaced since the earlier job began, and a job without chunks does not detect that.
  */
 export async function warnOfDuplicate(client: BrokerClient, command: Command): Promise<void> {
   // With a pipe, the same command can process different data.

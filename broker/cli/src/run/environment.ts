@@ -3,7 +3,10 @@ import { isUtf8 } from 'node:buffer';
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { basename, delimiter, join, resolve } from 'node:path';
 
-/** Whether an argument is not UTF-8. Node replaces such bytes, so a job would get another name than the one typed. */
+/**
+ * Whether any argument of this process is not valid UTF-8. Node replaces the invalid bytes, so a job would get a
+ * different file name from the one that the user typed.
+ */
 export function hasUndecodedArgument(): boolean {
   return existsSync('/proc/self/cmdline') && !isUtf8(readFileSync('/proc/self/cmdline'));
 }
@@ -14,7 +17,8 @@ export function meantFfmpeg(first: string): string | undefined {
   const candidates = [first.endsWith('/ffmpeg') ? first : '', process.env['REELHOST_FFMPEG'] ?? '', ...onPath];
   const found = candidates.find((path) => existsSync(path));
   if (found === undefined) return undefined;
-  // Keep the unresolved path of a package manager's shim, which links to the manager and needs the name `ffmpeg`.
+  // Resolve symbolic links, unless the target's name lacks `ffmpeg`. Such a link is a package manager's shim: it points
+  // to the manager, which runs ffmpeg only if it is called by that name.
   const real = realpathSync(found);
   return basename(real).includes('ffmpeg') ? real : resolve(found);
 }

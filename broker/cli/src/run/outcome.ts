@@ -17,7 +17,7 @@ export interface PrintOptions {
 /** The validator's rules for mistakes that `--unchecked` does not fix, such as an output that replaces its input. */
 const MISTAKES =
   /^(?:output\.(?:is-input|twice)|path\.(?:dash|empty|kind)|argv\.(?:value-missing|no-file)|whitelist\.own)$/;
-/** Matches ffmpeg's errors for a format or device that the sandbox withholds. */
+/** Matches the errors that ffmpeg prints when the sandbox denies it a format, a device or write access. */
 const WITHHELD = /not on whitelist|Device creation failed|No device available|Read-only file system/;
 
 /** What kind of job an order makes. */
@@ -84,7 +84,8 @@ export function printOutcome(
   if (outcome.state === 'completed') {
     const result = fieldsOf(outcome.result);
     if (result['skipped'] === true) return printNotice(`${jobId.slice(0, 8)} is skipped; no output was written`);
-    // At a quiet log level ffmpeg has printed nothing but its errors, so omit the notice that tells the user of them.
+    // Omit the notice `ffmpeg_errors` at a quiet log level, where the user already sees nothing but those errors. Omit
+    // `one_piece` and `started_over` if the log was shown, because the log contains them too.
     const notices = noticesOf(result)
       .filter(({ code }) => code !== 'ffmpeg_errors' || summary !== 'none')
       .filter(({ code }) => (code !== 'one_piece' && code !== 'started_over') || !isLogShown);

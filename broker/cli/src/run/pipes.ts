@@ -23,9 +23,12 @@ export interface Pipes {
   close(): void;
 }
 
-/** Matches a descriptor of this process, such as `<(…)` makes. In the executor it would mean something else. */
+/**
+ * Matches the name of a file descriptor above 2, such as the `/dev/fd/63` that a shell passes for `<(…)`. In the
+ * executor's process, that name would refer to a different file.
+ */
 const DESCRIPTOR = /^(?:\/dev\/fd\/|\/proc\/self\/fd\/|pipe:)(?:[3-9]|\d{2,4})$/;
-/** The folder's path is limited, because a socket's path may have only 103 bytes on macOS. */
+/** The maximum length of the folder for the sockets, because a socket's whole path may have only 103 bytes on macOS. */
 const MAX_SOCKET_FOLDER_BYTES = 80;
 const WAITING_AFTER_MS = 30_000;
 const WAITING =
@@ -51,13 +54,17 @@ export function refuseLostStreams(
   for (const { name, isInput, format } of operandsOf(argv)) {
     if (DESCRIPTOR.test(name) && (isStep || !(isInput && format === 'concat' && name.startsWith('/'))))
       refuse(`a job cannot use ${name} of your shell; name a file, or use "-" with a pipe`);
-    // Refuse this output if it is redirected to a file, because ffmpeg would have to seek in it to complete the header.
+    // Refuse the output `/dev/stdout` or `fd:` if standard output is redirected to a file. ffmpeg would have to seek in
+    // that file to complete the header, but the job writes to a socket, which cannot seek.
     if (!isInput && format !== undefined && /^(?:\/dev\/stdout|fd:)$/.test(name) && fileBehind('/dev/stdout'))
       refuse(`${name} is redirected to a file; name that file, or use "-"`);
   }
 }
 
-/** Saves concat lists that come from a pipe: the files in them must be known before ffmpeg starts. */
+/**
+ * Copies each concat list that comes from a pipe to a file, and returns `argv` with the paths of the copies. The files
+ * that a list names must be known before ffmpeg starts.
+ */
 export async function savePipedLists(argv: readonly string[], stateDir: string, jobId: string): Promise<string[]> {
   const saved = [...argv];
   for (const { at, name, isInput, format } of operandsOf(argv)) {
@@ -70,7 +77,10 @@ export async function savePipedLists(argv: readonly string[], stateDir: string, 
   return saved;
 }
 
-/** Listens for the streams that the command uses. Standard input is not read otherwise. */
+/**
+ * Opens a socket for each standard stream that the command uses, to which the executor connects. This process reads its
+ * standard input only if the command uses it.
+ */
 export async function openPipes(argv: readonly string[], stateDir: string, brokerSocket: string): Promise<Pipes> {
   const uses = streamsOf(argv);
   if (!uses.stdin && !uses.stdout) return { order: undefined, drained: async () => true, close: () => undefined };

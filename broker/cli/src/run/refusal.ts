@@ -1,4 +1,7 @@
-/** Rejects an ffmpeg command at submission if its arguments alone are invalid. Its files may not exist yet. */
+/**
+ * Rejects an ffmpeg command at submission if its arguments are invalid. The command's files are not checked, because
+ * they may not exist yet.
+ */
 import type { JobOutcome } from '@reelhost/sdk';
 import type { Command } from './submit.js';
 

@@ -148,7 +148,8 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     if (begun !== undefined) printNotice(`job ${id.slice(0, 8)} is already running this command; following it`);
     else if (!isNested) await warnOfDuplicate(client, command);
     const work = [command.argv, command.cwd, command.unchecked, command.preset, command.chunkSec];
-    // Add `allowDamaged` only if it is set, so that other steps keep the hash that earlier releases have stored.
+    // Add `allowDamaged` to the step's hashed `work` only if it is set, so that a step without it still matches the
+    // hash that an earlier release has stored.
     if (command.allowDamaged === true) work.push(true);
     const terms = { ...(await jobOptions(client, options)), ...(step && stepTerms(step, work)) };
     const argv = await savePipedLists(command.argv, stateDir, id);
@@ -200,7 +201,8 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     // Keep a step's log file, so that a replay can print it again for a script that reads measurements from it.
     const isLogShown = await (isNested ? log.drain() : log.finish());
     line.clear();
-    // A replayed step's log may be gone, because old logs are removed together with their orders.
+    // Notify the user if a replayed step's log cannot be printed again. Old logs are removed together with their
+    // orders.
     if (
       isReplayed &&
       outcome.state === 'completed' &&
@@ -240,7 +242,8 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
 }
 
 /**
- * Checks that the host can run ffmpeg. A step calls this after its submission, because a replay needs no executor.
+ * Checks that the host can run ffmpeg. For a step, call this only after the submission has shown that the step is not
+ * replayed, because a replay needs no executor.
  * @throws CommandError
  */
 async function requireFfmpeg(options: PathOptions): Promise<void> {
@@ -289,7 +292,10 @@ function isProgram(word: string): boolean {
   return !/^[-{]/.test(word) && !/\.(?!(?:sh|bash|py|pl|rb|[cm]?js|php|exe|\d\d?)$)\w{1,8}$/.test(word);
 }
 
-/** @returns undefined when the host is lost */
+/**
+ * Shows the job's progress until it ends, and cancels the job on Ctrl-C.
+ * @returns undefined if the connection to the host is lost first
+ */
 async function follow(
   client: BrokerClient,
   job: JobHandle,

@@ -4,7 +4,7 @@
  */
 import { isStdin, isStdout } from '@reelhost/daemon/local-run';
 
-/** An argument that may name a file, and the -f before it. */
+/** An argument that may name a file, with its index in `argv` and the format that a preceding `-f` has set. */
 export interface Operand {
   readonly at: number;
   readonly name: string;
@@ -16,7 +16,7 @@ export interface Operand {
 const NESTED_STDOUT =
   /(?:\b(?:file|stats_file|f|x?psnr|ssim|vmafmotion)='?|[\]|])(?:-|pipe\\{0,4}:1?|\/dev\/stdout)(?:$|[':,;[|\s])/;
 
-/** Returns each argument that is not an option, including the values of options. */
+/** Returns the arguments that may name a file: all except the names of options, so the options' values are included. */
 export function operandsOf(argv: readonly string[]): Operand[] {
   let format: string | undefined;
   return argv.flatMap((name, at) => {
@@ -47,7 +47,10 @@ export function hasSource(argv: readonly string[]): boolean {
   return argv.some((word) => /^-(?:i$|\/?(?:filter_complex|lavfi))/.test(word));
 }
 
-/** Whether the command lowers the log level. A script that does so may treat any printed text as a problem. */
+/**
+ * Whether the command sets ffmpeg's log level below `info`. `run` can then stay quiet too, because a script that sets
+ * such a level may treat any printed text as a problem.
+ */
 export function isQuiet(argv: readonly string[]): boolean {
   const at = argv.findLastIndex((word) => word === '-v' || word === '-loglevel');
   const level = at < 0 ? 'info' : (argv[at + 1] ?? '');

@@ -92,8 +92,8 @@ async function renewUnfinished(client: BrokerClient): Promise<void> {
 }
 
 /**
- * Lets the new job take over the chunks of failed jobs with the same command. A failed job cannot offer them itself,
- * because it may have crashed, or had a full disk.
+ * Marks the chunks of failed jobs with the same command as free, so that the new job can take them over. A failed job
+ * cannot be relied on to mark them itself, because it may have crashed, or had a full disk.
  */
 async function freeChunksOfFailedDuplicates(client: BrokerClient, command: Command): Promise<void> {
   for (const id of jobsWithChunks(requireStateDir(client), command)) {
@@ -101,14 +101,20 @@ async function freeChunksOfFailedDuplicates(client: BrokerClient, command: Comma
   }
 }
 
-/** Says whether a job has failed or was cancelled. A step that was ended with its script's attempt counts as failed. */
+/**
+ * Returns whether a job has failed, was cancelled, or neither. An interrupted step, such as one that the broker
+ * cancelled because its parent's attempt ended, counts as failed.
+ */
 async function endOf(client: BrokerClient, id: string): Promise<'failed' | 'cancelled' | undefined> {
   const job = (await inspect(client, 'job', { id }).catch(() => undefined))?.data;
   if (job?.state === 'discarded' || isInterruptedStep(job?.error)) return 'failed';
   return job?.state === 'cancelled' ? 'cancelled' : undefined;
 }
 
-/** Lists the failed and cancelled jobs that have chunks, each with whether a job of this command takes them over. */
+/**
+ * Lists the failed and cancelled jobs that have chunks, as pairs of the job's id and whether a new job for `command`
+ * will take over those chunks.
+ */
 async function endedWithChunks(client: BrokerClient, command: Command): Promise<[string, boolean][]> {
   const duplicates = jobsWithChunks(requireStateDir(client), command);
   const ended: [string, boolean][] = [];
@@ -120,8 +126,9 @@ async function endedWithChunks(client: BrokerClient, command: Command): Promise<
 }
 
 /**
- * Cleans up after the jobs that a new step has replaced. The broker has removed them, so no later retry or cancel can
- * do that. Chunks that the new job takes over stay.
+ * Removes the chunks and the gateway's files of those jobs in `ended` that the broker has removed, as it does when a
+ * new step replaces them. No later retry or cancel can clean up after such a job. Chunks that the new job takes over
+ * stay.
  */
 async function removeReplacedChunks(client: BrokerClient, ended: readonly [string, boolean][]): Promise<void> {
   for (const [id, isTakenOver] of ended) {

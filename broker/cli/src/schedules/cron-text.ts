@@ -31,7 +31,8 @@ const FIELDS: readonly Field[] = [
 ];
 
 /**
- * Translates the expression. The broker validates whatever this function does not.
+ * Expands a nickname such as `@daily`, and replaces the names of months and weekdays with numbers. Any check that is
+ * not made here is left to the broker.
  * @throws CommandError usage, which names the field of a bad value
  */
 export function numericCron(typed: string): string {
@@ -45,8 +46,8 @@ export function numericCron(typed: string): string {
       .join(','),
   );
   const [, , day = '', , weekday = ''] = fields;
-  // If the day or the weekday begins with a star, crontab requires both to match. The broker requires only one, unless
-  // one of them is a bare star.
+  // Reject an expression that the broker would read differently. If the day or the weekday begins with `*`, as in
+  // `*/2`, crontab requires both fields to match. The broker requires only one, unless one of them is exactly `*`.
   if (day !== '*' && weekday !== '*' && (day.startsWith('*') || weekday.startsWith('*'))) {
     const advice = 'set one of them to *, or write a range such as 1-31/2 if either may match';
     throw refusal(

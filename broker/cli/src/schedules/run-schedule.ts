@@ -26,7 +26,7 @@ export interface RunScheduleOptions extends PathOptions {
   readonly json?: boolean;
 }
 
-/** @returns 0, or with `--wait` what `wait` returns */
+/** Queues a job of the schedule `name`. @returns 0, or with `--wait` the exit code that `reelhost wait` would have */
 export async function runSchedule(name: string, options: RunScheduleOptions): Promise<number> {
   const { wait = false, json = false } = options;
   // The name is checked first, so that a wrong one starts no host.

@@ -40,7 +40,7 @@ export interface ScheduledWork {
   declare(declaration: Declaration, before: ScheduleEntry | undefined): Promise<void>;
 }
 
-/** Reads the words as `submit` does. @throws CommandError */
+/** Parses the words of `schedules add` into a task or a command, as `submit` does. @throws CommandError */
 export async function readScheduledWork(
   words: readonly string[],
   isAfterSeparator: boolean,
@@ -84,7 +84,10 @@ export function withCommand(
   return order === null ? entry : { ...entry, command: commandLine(order.argv), cwd: order.cwd };
 }
 
-/** Whether the words name a task. Unlike in `submit`, `-- TASK key=value` may do so, because 0.3.0 accepted it here. */
+/**
+ * Whether the words after `--` name a task rather than a command. Unlike `submit`, this also accepts the form `-- TASK
+ * key=value`, because `schedules add` accepted it in 0.3.0.
+ */
 async function meansScheduledTask(
   words: readonly string[],
   env: EnvFlags,

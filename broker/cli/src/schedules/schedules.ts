@@ -131,7 +131,8 @@ function printEarlierJobNotice({ id, lastAt, lastJobId, overlap }: ScheduleEntry
 }
 
 /**
- * Says when the first job is due. If the broker has fired since the declaration, `nextAt` is already the second job's.
+ * Describes when a new schedule's first job is due. It returns "due now" if the schedule has already fired since
+ * `declaredAt`, because `nextAt` is then the time of the second job.
  */
 function dueText(schedule: ScheduleEntry, lastJob: LastJob | null, declaredAt: number): string {
   const { nextAt, lastAt } = schedule;
@@ -148,8 +149,8 @@ function requireHostZone(): string {
 }
 
 /**
- * Prints the place that an abbreviation such as EST or PST stands for, because its clocks may surprise the user. It
- * also warns of a problem with the zone's rules.
+ * Prints the IANA zone that an abbreviation such as EST or PST stands for, because that zone's daylight saving time may
+ * not be what the user expects. It also warns of a problem with the zone's rules.
  */
 async function printZoneNotice(zone: string): Promise<void> {
   const place = new Intl.DateTimeFormat('en-US', { timeZone: zone }).resolvedOptions().timeZone;
@@ -176,7 +177,7 @@ export async function removeSchedules(names: readonly string[], options: Schedul
   return ExitCode.done;
 }
 
-/** @throws CommandError usage, with the nearest name, if none of `schedules` has this one */
+/** Returns the schedule `name`. @throws CommandError usage if there is none; the message suggests a similar name */
 export function requireSchedule(name: string, schedules: readonly ScheduleEntry[]): ScheduleEntry {
   const schedule = schedules.find(({ id }) => id === name);
   if (schedule !== undefined) return schedule;

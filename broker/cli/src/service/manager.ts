@@ -11,7 +11,7 @@ import { runShort } from '../short-program.js';
 import { LAUNCHD_LABEL, launchdJob, type Service, systemdUnit } from './service-file.js';
 
 const POLL_MS = 250;
-/** How long launchd may need to release a label after its process has ended. */
+/** How long launchd may keep a service's label (its name) registered after the service's process has ended. */
 const RELEASE_WITHIN_MS = 15_000;
 /** The default of launchd's `ExitTimeOut`. */
 const DEFAULT_EXIT_SEC = 20;
@@ -64,7 +64,7 @@ export function managerOf(mode: 'system' | 'user'): Manager {
   };
 }
 
-/** Stops the service and waits until it is gone. A stopped one is no error. @throws CommandError */
+/** Stops the service and waits until it has ended. It may already be stopped. @throws CommandError */
 export async function stopService({ name, file, stop, isRunning }: Manager): Promise<void> {
   for (const command of stop) {
     await runProgram(command).catch(async (error: Error) => {
@@ -80,7 +80,8 @@ export async function stopService({ name, file, stop, isRunning }: Manager): Pro
 }
 
 /**
- * Starts the service. It retries under launchd, which refuses a label for some seconds after a stop.
+ * Starts the service. Under launchd it retries, because launchd refuses to load a service again for some seconds after
+ * stopping it.
  * @throws CommandError
  */
 export async function startService({ name, start }: Manager): Promise<void> {

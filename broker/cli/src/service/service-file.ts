@@ -22,15 +22,17 @@ export const LAUNCHD_LABEL = 'dev.reelhost';
 export const WRITTEN_BY = 'Written by "reelhost service install", which replaces it.';
 
 /**
- * Returns the unit for a user or for the system. The exit codes 2, 5, 77, 78 and 203 (Node is missing) cause no
- * restart, which would not help. `OOMPolicy` keeps the host alive when the system kills an ffmpeg that needs too much
- * memory.
+ * Returns the systemd unit for a user or for the system. The exit codes 2, 5, 77, 78 (see `ExitCode`) and 203 (Node is
+ * missing) cause no restart, because a restart would not help. `OOMPolicy` keeps the host alive when the system kills
+ * an ffmpeg that needs too much memory.
  *
- * With a much lower `CPUWeight`, a busy machine starves the daemons until watchdogs and leases expire. A weight counts
- * only among siblings, so the unit sits in the manager's root slice, beside the slices of all other programs.
+ * `CPUWeight` lets other programs come first. It must not be much lower, or a busy machine starves the daemons until
+ * watchdogs and leases expire. systemd compares weights only within one slice, so `Slice` puts the unit in the root
+ * slice, where it competes with the slices of all other programs.
  *
- * Units stop in reverse order, so `After` keeps the network and the container engine up during the drain at a reboot.
- * `After` orders only units of the same manager, so for a user it covers only a rootless engine.
+ * `After` keeps the network and the container engine up while the host drains at a reboot, because systemd stops units
+ * in the reverse of their start order. A user's unit cannot be ordered after system units, so there `After` covers only
+ * a rootless container engine.
  */
 export function systemdUnit({ command, reload, env, stopWithinSec }: Service): string {
   return `# ${WRITTEN_BY}
@@ -68,7 +70,10 @@ function systemdWord(text: string): string {
   return JSON.stringify(text).replaceAll('%', '%%');
 }
 
-/** Returns the plist for launchd. launchd cannot exempt exit codes from restarts, so it waits longer between them. */
+/**
+ * Returns the plist for launchd. Unlike systemd, launchd cannot skip the restart for certain exit codes, so the plist
+ * sets a longer delay between restarts.
+ */
 export function launchdJob({ command, env, stopWithinSec }: Service): string {
   const lines = [
     ...entry('Label', text(LAUNCHD_LABEL)),
@@ -82,7 +87,8 @@ export function launchdJob({ command, env, stopWithinSec }: Service): string {
     ...entry('ThrottleInterval', '<integer>30</integer>'),
     ...entry('ExitTimeOut', `<integer>${stopWithinSec}</integer>`),
     ...entry('Umask', `<integer>${0o077}</integer>`),
-    // Any other type makes launchd throttle CPU and disk even on an idle Mac. `Nice` lets other programs come first.
+    // Use `Interactive`, because launchd throttles the CPU and disk of every other process type, even on an idle Mac.
+    // `Nice` still lets other programs come first.
     ...entry('ProcessType', text('Interactive')),
     ...entry('Nice', '<integer>19</integer>'),
   ];

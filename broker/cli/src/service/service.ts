@@ -1,7 +1,7 @@
 /**
  * Implements `reelhost service install` and `uninstall`. The service keeps `reelhost up` running from login to logout,
- * or always if the user may linger. Installing writes one file for systemd or launchd, and starts the service. Root
- * gets a system service.
+ * or always if systemd's lingering is on for the user. Installing writes one file for systemd or launchd, and starts
+ * the service. Root gets a system service.
  */
 
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
@@ -68,7 +68,7 @@ export async function installService(options: { config?: string; print?: boolean
   makePrivateFolder(dirname(manager.file));
   writeWhole(manager.file, text);
   await startService(manager);
-  // systemd does not flush the link that enables the service.
+  // Flush the symbolic link that enables the service to disk, because systemd does not, and a power cut could lose it.
   await flushFileSystems(dirname(manager.file));
   const startedAt = Date.now();
   const host = await whenHealthy(config);
@@ -149,7 +149,8 @@ export function persistentNode(node: string): string {
 }
 
 /**
- * Selects the executors' variables and those for paths. A proxy with a password is left out: the file would show it.
+ * Selects the variables to write into the service's file: those for executors, and `PATH_VARIABLES`. A URL with a
+ * password, such as a proxy's, is left out with a warning, because the file would reveal the password.
  */
 function serviceEnvironment(env: NodeJS.ProcessEnv): Record<string, string> {
   const isWanted = (name: string): boolean =>

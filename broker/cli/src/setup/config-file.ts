@@ -40,8 +40,8 @@ export interface ConfigChange {
 }
 
 /**
- * Reads the configuration. A `[bridge]` with only settings such as `slots` counts as absent, because `join` adds the
- * connection.
+ * Reads the configuration. A `[bridge]` table that has settings such as `slots` but no connection to a gateway is
+ * normally invalid. Here it is treated as absent, because `join` is about to add the connection.
  * @throws CommandError badConfig
  */
 export function readConfigToJoin(paths: HostPaths): Promise<UpConfig> {
@@ -114,8 +114,8 @@ function readOldConfig(file: string): string {
 }
 
 /**
- * Returns `standby = true` if the configuration has no gateway yet and does not set `standby`. A host that already has
- * a gateway keeps its behaviour.
+ * Returns the default keys to add to `[bridge]` along with a gateway: `standby = true`, unless the file already sets
+ * `standby`. A file that already has a gateway gets no defaults, so that its host behaves as before.
  */
 function defaultsFor(text: string): Values {
   const { bridge = {} } = parse(text);

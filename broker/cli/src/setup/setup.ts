@@ -116,7 +116,8 @@ export async function printReadiness(
   results: readonly CheckResult[],
   { replace, json, color }: Pick<SetupOptions, 'replace' | 'json' | 'color'>,
 ): Promise<void> {
-  // Add no executor to an existing file, because its owner decides what a gateway may run here.
+  // If an existing file has neither an ffmpeg executor nor an offered task, only warn, and do not add the executor,
+  // because the owner decides what a gateway may run here.
   const isKept = replace !== true && existsSync(paths.config);
   const kept = isKept ? await readConfigToJoin(paths) : undefined;
   const runsFfmpeg = kept === undefined || kept.executor.some(({ name }) => name === 'ffmpeg');

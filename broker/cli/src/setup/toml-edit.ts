@@ -26,7 +26,7 @@ export function withTopKey(text: string, key: string, value: readonly string[]):
   const old = statements.findIndex((each) => each.table === undefined && each.key === key);
   if (old >= 0) return lines.toSpliced(old, 1, ...commentsIn(lines[old] ?? ''), line).join('\n');
   const first = statements.findIndex(({ kind }) => kind !== 'other');
-  // Comments right above the first statement belong to it.
+  // Insert the key above the comments that directly precede the first key or header, so that they stay attached to it.
   const at = lines.slice(0, Math.max(0, first)).findLastIndex((each) => each.trim() === '') + 1;
   return lines.toSpliced(at, 0, line, '').join('\n');
 }
@@ -61,7 +61,7 @@ export function withoutTable(text: string, table: string): string {
     .trimEnd()}\n`;
 }
 
-/** Splits the text into statements. Each ends with the first line at which it parses as TOML. */
+/** Splits the text into statements, by collecting lines until the collected text parses as TOML. */
 function statementsOf(text: string): Statement[] {
   const statements: Statement[] = [];
   let table: string | undefined;
@@ -81,7 +81,10 @@ function statementsOf(text: string): Statement[] {
   return statements;
 }
 
-/** Returns the comments of a statement. A `#` begins one if the statement means the same without the rest of its line. */
+/**
+ * Returns the comments of a statement. To tell a comment from a `#` in a string, it cuts the line at the `#` and checks
+ * that the statement still parses to the same value.
+ */
 function commentsIn(statement: string): string[] {
   const lines = statement.split('\n');
   const meaning = parsed(statement);

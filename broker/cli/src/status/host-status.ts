@@ -175,7 +175,7 @@ function brokerTroubles(broker: BrokerStatus, up: Up, work: WorkGate): Trouble[]
         : 'end the process that reads or replaced broker.sqlite; see the log of the broker';
     troubles.push({ code: 'journal_degraded', message, fix });
   }
-  // No resident executor starts during a pause. If one waits for that start, the lack of executors is no problem.
+  // Do not report `no_executor` while a resident executor waits for a pause to end, because none starts during a pause.
   const isPostponed = !work.isOpen && expectedExecutors(up, broker).some(({ phase }) => phase === 'standby');
   if (broker.executors.length === 0 && broker.faults.length === 0 && !isPostponed) {
     const isKept = up?.alive === true && up.parts.some(({ name }) => /^(?:executor|task) /.test(name));
@@ -208,7 +208,7 @@ function journalWarnings({ stats }: BrokerStatus): Trouble[] {
   return [{ code: 'journal_grows', message, fix: 'end the process that reads broker.sqlite (a copy, an SQL shell)' }];
 }
 
-/** Warns if ffmpeg runs without a sandbox, or if a self-test has timed out and so may have left it a weaker one. */
+/** Warns if ffmpeg runs without a sandbox, or may run in a weaker one because an executor's self-test timed out. */
 function sandboxWarnings({ executors }: BrokerStatus): Trouble[] {
   const offers = executors.flatMap(({ name, tasks }) =>
     Object.values(tasks).map(({ attributes }) => ({
@@ -240,8 +240,8 @@ function unservedWarnings(broker: BrokerStatus, up: Up): Trouble[] {
   const forLoading = loading.every(({ crashed }) => crashed)
     ? `see why ${names} failed`
     : `wait for ${names} to connect`;
-  // Encodes that were queued on an on-demand host, which needs no `[[executor]]`, may outlive it and find that the
-  // current configuration has no ffmpeg executor.
+  // Advise adding the ffmpeg executor if encodes wait and the configuration has none. Such encodes may be left over
+  // from an on-demand host, which runs ffmpeg without an `[[executor]]` table.
   const lacksFfmpeg = up?.alive === true && !up.parts.some(({ executor }) => executor?.startsWith('ffmpeg'));
   const forMissing =
     lacksFfmpeg && unserved.includes(LOCAL_RUN_TASK)
@@ -264,7 +264,8 @@ const BRIDGE_FIXES: Readonly<Record<string, string>> = {
 function bridgeTroubles(part: BridgeName, bridge: BridgeStatus, up: Up): Trouble[] {
   if (bridge.unreadable !== null) return [{ code: `${part}_status_unreadable`, message: bridge.unreadable, fix: null }];
   if (!bridge.alive) {
-    // If no bridge has ever run here, the host is meant for local jobs only.
+    // Report a stopped bridge only if this host should have one: the running `up` supervises it or, without `up`, a
+    // bridge has run here before. Otherwise the host is meant for local jobs only.
     const isWanted = up?.alive === true ? up.parts.some(({ name }) => name === part) : bridge.pid !== null;
     if (!isWanted) return [];
     const fix = adviceFor(part, up, `start it: reelhost up, or reelhost ${part} …`);

@@ -24,7 +24,10 @@ const STOPPING = 'ended, but its work still holds its slot';
 /** The broker's states of a job that is queued and has no executor yet. */
 export const WAITING_STATES = ['available', 'retryable', 'scheduled'];
 
-/** Returns no lines without a broker. Without a terminal `columns` is infinite, so that nothing is cut. */
+/**
+ * Formats the running jobs and a summary line, or returns no lines if the broker has not reported its jobs. Without a
+ * terminal `columns` is infinite, so that nothing is cut.
+ */
 export function jobLines(host: HostStatus, colors: Colors, columns = lineWidth()): string[] {
   const { broker, bridge } = host;
   if (broker.activity === null) return [];

@@ -1,7 +1,7 @@
 /**
  * Implements `reelhost metrics write FILE`, which writes the host's state in the text format of Prometheus, for the
- * textfile collector of node_exporter. It opens no port. Labels have few values, whatever runs here, and the file is
- * also written while the host is idle or down.
+ * textfile collector of node_exporter. It opens no port. The number of label values stays small, whatever jobs the host
+ * runs. The file is also written while the host is idle or down.
  */
 
 import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,7 +16,10 @@ import { type HostStatus, readHostStatus } from './host-status.js';
 /** The value of a series, and its label if it has one. */
 type Sample = readonly [value: number | null, ...labels: (readonly [name: string, value: string])[]];
 
-/** Replaces the file atomically, readable by the collector. "-" prints the text. A stopped host is no error. */
+/**
+ * Writes the metrics to the file `target`, or prints them if it is "-". The file is replaced atomically, and is
+ * world-readable so that the collector can read it. This also succeeds if the host is stopped.
+ */
 export async function writeMetrics(target: string, options: PathOptions): Promise<number> {
   const text = metricsOf(await readHostStatus(options));
   if (target === '-') {

@@ -47,7 +47,7 @@ export function readSharing(socket: string): Promise<Sharing> {
 /** The names of encodes, by job id. */
 export type EncodeNames = ReadonlyMap<string, string>;
 
-/** Reads the names that `jobs` uses for the encodes that {@link sharingLines} shows. Never throws. */
+/** Looks up the display names, as in `reelhost jobs`, of the encodes that {@link sharingLines} lists. Never throws. */
 export async function readEncodeNames(socket: string, { resources, wholeHost }: Sharing): Promise<EncodeNames> {
   const encodes = [...resources, wholeHost]
     .flatMap(({ holders, waiters }) => [...holders, ...waiters.slice(0, SHOWN)])
@@ -90,7 +90,8 @@ function taskText(task: string): string {
 }
 
 function freeText({ units = [], holders }: Sharing['resources'][number]): string {
-  // List no free units if a holder has unnamed ones. It began before the units had names, and may be using any of them.
+  // List no free units if a holder has units without names. Such a holder started before the resource's units were
+  // given names, so it may be using any of them.
   if (holders.some((holder) => holder.count > (holder.units?.length ?? 0))) return '';
   const free = units.filter((unit) => !holders.some((holder) => holder.units?.includes(unit)));
   return free.length === 0 ? '' : `; free: ${free.join(', ')}`;

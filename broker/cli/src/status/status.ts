@@ -136,7 +136,7 @@ function describe(found: HostStatus, names: EncodeNames, colors: Colors): string
   return lines;
 }
 
-/** Returns an executor's display name. A task's executor is named like its component of `up`. */
+/** Returns an executor's display name. For a task's executor this is its component's name, such as `task ocr`. */
 function nameOf({ name, software, runtimeId }: ExecutorStatus): string {
   if (name === `task:${COMMAND_TASKS.plain}`) return COMMAND_PARTS.plain;
   if (name === `task:${COMMAND_TASKS.withUses}`) return COMMAND_PARTS.withUses;
@@ -163,7 +163,8 @@ function bridgeLines(name: BridgeName, host: HostStatus, colors: Colors): string
   const lines = ['', `${colors.bold(name.padEnd(10))}${bridge.state}${since}${nextAttempt(bridge)}`];
   if (bridge.gateway !== null)
     lines.push(`          ${bridge.gateway}${bridge.runnerId === null ? '' : ` as ${bridge.runnerId}`}`);
-  // A host without the ffmpeg executor still announces `video.compile`, because offered tasks use that job type.
+  // Show `video.compile` as "no ffmpeg work" on a host without the ffmpeg executor. Such a host announces that job type
+  // only because offered tasks use it.
   const hasOnlyTasks = host.broker.executors.some((executor) => executor.name === OFFER_PARTS.transfers);
   const jobTypes = bridge.jobTypes.map((type) => (hasOnlyTasks && type === 'video.compile' ? 'no ffmpeg work' : type));
   if (name === 'bridge') lines.push(`          offers ${jobTypes.join(', ') || 'no job type'}`);
@@ -179,7 +180,7 @@ function bridgeLines(name: BridgeName, host: HostStatus, colors: Colors): string
   if (ended > 0 && name === 'bridge')
     lines.push(`          ${count(ended, 'finished job')} to be confirmed by the gateway`);
   if (ended > 0 && name === 'bencher') lines.push(`          delivering ${count(ended, 'result')} to the server`);
-  // The operator's pause is already shown at the top.
+  // Omit the reason if the gateway's operator has paused this host, because the top of the status already says so.
   if (bridge.state === 'connected' && bridge.reason !== null && !bridge.pausedByGateway)
     lines.push(`          ${bridge.reason}`);
   if (bridge.lastError !== null && !bridge.healthy) lines.push(`  last error: ${bridge.lastError}`);
@@ -191,7 +192,7 @@ function nextAttempt({ nextAttemptAt }: BridgeStatus): string {
   return inMs > 0 ? `, tries again in ${formatDuration(inMs)}` : '';
 }
 
-/** Whether the host may work now, and by which rules. */
+/** Formats the lines that say whether the host may work now, followed by its `[guest]` rules. */
 function workLines({ work, guest }: HostStatus, colors: Colors): string[] {
   if (work.isOpen && guest === null) return [];
   const lines = ['', `${colors.bold('work')}      ${describeGate(work)}`];

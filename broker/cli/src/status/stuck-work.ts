@@ -1,4 +1,4 @@
-/** Reports jobs that wait behind work which does not stop. */
+/** Reports executions that should have stopped, but still run and block other jobs. */
 import { shellWord } from '@reelhost/protocol/internal';
 import type { BrokerStatus } from '../client/health/broker-status.js';
 import type { Trouble } from '../client/health/trouble.js';

@@ -95,7 +95,7 @@ export function parseArgumentLines(text: string): ArgumentLine[] {
   const errors: string[] = [];
   for (const [line, json] of filledLines(text)) {
     try {
-      // Concatenated files have a byte order mark in the middle.
+      // Remove a byte order mark from every line, because concatenated files can have one in the middle.
       batch.push({ line, args: parseArguments(json.replace(/^\ufeff/, '').trimEnd(), line) });
     } catch (error) {
       if (errors.push((error as Error).message) === MAX_ERRORS_SHOWN) break;

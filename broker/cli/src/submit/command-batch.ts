@@ -32,7 +32,7 @@ export function commandBatch(
     if (!isTemplate && added.length === 0) return undefined;
     if (words.length === 0 && /^\w+=/.test(added[0] ?? ''))
       throw new CommandError(ExitCode.usage, 'to set a variable, begin the line with: env NAME=VALUE');
-    // The executor would read braces in a variable's value as its own placeholders.
+    // Reject a line with braces if it goes into an `--env` value, where the executor would take them for placeholders.
     if (isInEnv && /[{}]/.test(content)) throw new CommandError(ExitCode.usage, 'a value for --env cannot have braces');
     const templates = Object.fromEntries(Object.entries(env.templates).map(([name, value]) => [name, fill(value)]));
     const outputs = flags.outputs && { outputs: flags.outputs.map(fill) };

@@ -76,7 +76,10 @@ export function commandOf(
   };
 }
 
-/** Makes the output paths absolute. It does not normalize them, because `link/..` is not the folder of `link`. */
+/**
+ * Makes the output paths absolute. It keeps `..` in them, because after a symbolic link `..` means the parent of the
+ * link's target, so normalizing could change which file is meant.
+ */
 function outputsOf({ outputs, noOutputs }: CommandFlags, cwd: string): string[] | undefined {
   if (outputs?.includes('')) throw new CommandError(ExitCode.usage, '--outputs needs a path; for none: --no-outputs');
   return noOutputs ? [] : outputs?.map((path) => (isAbsolute(path) ? path : `${cwd}/${path}`));

@@ -36,8 +36,8 @@ export function mapLines<T>(text: string, read: (text: string, line: number) => 
 }
 
 /**
- * Splits a line into words as a shell would. A comment gives no words.
- * @throws CommandError usage for anything that a shell would not take literally
+ * Splits a line into words as a shell would, and drops a `#` comment.
+ * @throws CommandError usage for syntax that a shell would interpret, such as `|`, `$` or `*`
  */
 export function splitWords(line: string): string[] {
   const words: string[] = [];

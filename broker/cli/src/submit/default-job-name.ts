@@ -20,7 +20,8 @@ function sentJobName(task: string, args: unknown): string {
     ([, value]) => typeof value === 'number' || (typeof value === 'string' && /^-?[\d.]{1,8}$/.test(value)),
   );
   const path = textOf(file) ?? textOf(out);
-  // Show only the base name of an absolute path, because lists cut long names at the end, where paths differ.
+  // Show only the base name of an absolute path. Job lists cut off the end of a long name, and the end is what
+  // distinguishes one path from another.
   const shown = path === null ? [] : [path.startsWith('/') ? path.slice(path.lastIndexOf('/') + 1) : path];
   return [task, ...shown, ...numbers.map(([name, value]) => `${name}=${value}`)].join(' ');
 }
