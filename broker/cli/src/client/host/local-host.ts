@@ -68,7 +68,7 @@ export interface HostChoice extends PathOptions {
   readonly follow?: boolean | undefined;
   /**
    * Whether the command submits a batch of jobs. A single job may start during a pause or a stop if a running job waits
-   * for it. The jobs of a batch may not: they stay queued during a pause, and during a stop without `--drain`.
+   * for it. Waiting for a batch does not let its jobs start during a pause, or during a stop without `--drain`.
    */
   readonly isBatch?: boolean;
   /** Aborting ends the wait for a broker that does not listen, and shortens the wait for a reply. */
