@@ -1,6 +1,7 @@
 /**
  * Detects components that run but do not answer: a stuck broker, and executors whose last message to the broker is too
- * old. A component must be silent in two polls in a row, because all are silent while the computer sleeps.
+ * old. A component is restarted only if two polls in a row find it silent, because every component looks silent in the
+ * first poll after the computer has slept.
  */
 import { type BrokerStatus, readConnected } from '../../client/health/broker-status.js';
 import type { Supervisor } from './supervisor.js';

@@ -5,7 +5,10 @@ import type { HostPlan } from '../plan/host-plan.js';
 import type { StandbyWatch } from './standby-watch.js';
 import type { Supervisor } from './supervisor.js';
 
-/** Notes which executors have connected, and stops idle ones. Returns our own executors that should run. */
+/**
+ * Applies the broker's last update: loads and unloads resident executors, records that crashed executors have
+ * reconnected, and stops idle ones. Returns the names of the built-in executors that should be running.
+ */
 export function followStandby(standby: StandbyWatch, plan: HostPlan, supervisor: Supervisor): string[] {
   const offers = offersOf(plan.config);
   const mayLoad = !supervisor.stopUnheld(standby.loads) && !hasUnheldModel(plan, supervisor);
@@ -20,8 +23,8 @@ export function followStandby(standby: StandbyWatch, plan: HostPlan, supervisor:
     const request = standby.requestFor(part, offers);
     if (request === 'run') needed.push(name);
     if (request !== 'stop') continue;
-    // Require the same sandbox strength at the next start, so that a sandbox which breaks during standby is a fault, as
-    // it is for a running executor.
+    // Pass the executor's present sandbox strength to its next process as a minimum. If the sandbox breaks during
+    // standby, that process then reports a fault, as a running executor would, instead of using a weaker sandbox.
     const strength = standby.sandboxStrengthOf(executor);
     supervisor.standBy(name, strength > 0 ? { [MIN_SANDBOX_VARIABLE]: String(strength) } : {});
   }

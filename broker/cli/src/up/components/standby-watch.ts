@@ -17,7 +17,7 @@ import type { LoadView } from '../os/resident-process.js';
 const FIRST_RETRY_MS = 50;
 const MAX_RETRY_MS = 1_000;
 
-/** What an executor should do, by the broker's last update. */
+/** What the broker's last update asks of an executor. `stay` means that it is neither stopped nor started. */
 type StandbyRequest = 'stop' | 'stay' | 'run';
 
 /** The callbacks through which {@link StandbyWatch} reports updates to `up` and asks about its components. */
@@ -116,7 +116,7 @@ async function confirmIdle(
   return asked.filter((part) => isIdleIn(data, part)).map(startOf);
 }
 
-/** Identifies one start of a running component. A pid would not do, because tasks share a process. */
+/** Identifies one start of a running component. A pid would not be unique, because command tasks share a process. */
 function startOf({ name, state }: PartView): string {
   return `${name} ${state.since}`;
 }
@@ -126,9 +126,12 @@ function placeholderOf(executor: string, runtimes: readonly RuntimeInfo[]): Runt
 }
 
 /**
- * Whether an executor on standby must start for the sake of the offered tasks, which the broker cannot decide. The
- * executors of offered tasks start whenever the `offers` component starts. That component starts when the offers that
- * it has declared are outdated, for example because the executor of an offered task has died.
+ * Whether an executor on standby must start because of the tasks that the host offers to its gateway. The broker cannot
+ * decide this.
+ *
+ * The `offers` component must start if the offers that it last declared no longer match the registry, for example
+ * because the executor of an offered task has died. Any other executor must start if it serves an offered task and the
+ * `offers` component is starting.
  */
 function isNeededForOffers(executor: string, offers: readonly Offer[], runtimes: readonly RuntimeInfo[]): boolean {
   const server = placeholderOf(OFFER_PARTS.offers, runtimes);

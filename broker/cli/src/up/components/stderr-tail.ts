@@ -10,7 +10,8 @@ export interface LastOutput {
   /** The last lines, within {@link MAX_EXIT_STDERR_BYTES}. */
   readonly text: string;
   /**
-   * The last line that states an error, or else the very last one. Undefined after a SIGKILL, which no line explains.
+   * The last line that states an error, or else the very last line. Undefined after a SIGKILL, because the process's
+   * output does not say why it was killed.
    */
   readonly headline: string | undefined;
 }
@@ -31,7 +32,10 @@ export class StderrTail {
   readonly #lines: { readonly text: string; readonly isError: boolean }[] = [];
   #isInTraceback = false;
 
-  /** Adds a line of output. Of log events it keeps only the executor's own errors, not the lines of its jobs. */
+  /**
+   * Adds a line of standard error. Plain output is kept. A structured log event is kept only if it is an error of the
+   * executor itself, and not of one of its jobs.
+   */
   add(event: LoggedEvent): void {
     const error = ownErrorOf(event);
     const printed = error ?? (event.event === 'output' ? String(event['msg']) : '');

@@ -59,8 +59,8 @@ interface Part {
   resident?: ResidentProcess;
   container?: ExecutorContainer | undefined;
   /**
-   * The broker's update about a resident executor's hold, if it arrived while the executor was still starting, because
-   * an earlier container had to stop first.
+   * An update about a resident executor's hold that the broker sent while the executor's start was waiting for an
+   * earlier container to stop. It is applied once the process has started.
    */
   pendingLoad?: LoadView | undefined;
   socket?: string | undefined;
@@ -179,7 +179,10 @@ export class Supervisor {
     this.#input(part, { type: 'needed' });
   }
 
-  /** Stops the resident executors whose holds were lost with a damaged journal. Returns whether one of them still runs. */
+  /**
+   * Stops the resident executors that run although the broker no longer has their holds, as happens after a damaged
+   * journal. Returns whether any such executor still has a process.
+   */
   stopUnheld(loads: readonly LoadView[]): boolean {
     const unheld = [...this.#parts.values()].filter(
       ({ resident, state }) => 'pid' in state && resident?.isHeldBy(loads) === false,
@@ -214,7 +217,7 @@ export class Supervisor {
     }
   }
 
-  /** Makes a built-in executor recheck its fault now, if it has one. */
+  /** Makes a built-in executor that has reported a fault, such as a broken sandbox, retry its setup at once. */
   retryFault(name: string): void {
     const part = this.#parts.get(name);
     if (part?.state.phase === 'running' && RETRY_FAULTS_VARIABLE in part.plan.env) part.input?.write('\n');
@@ -234,7 +237,10 @@ export class Supervisor {
     this.#input(part, { type: 'fellSilent' });
   }
 
-  /** Forces the stop of a component. If it is stopping already, it is signalled again and killed soon after. */
+  /**
+   * Marks a component so that its stop is forced, but does not begin the stop. If the component is stopping already, it
+   * is signalled again and killed soon after.
+   */
   hurry(name: string): void {
     const part = this.#parts.get(name);
     if (part === undefined || part.isForced === true || part.isOverdue === true) return;
@@ -326,7 +332,8 @@ export class Supervisor {
       cwd: isFolderGone ? '/' : plan.workingDir,
       detached: true,
       env: { ...plan.env, ...(part.socket && { TAY_SOCKET_PATH: part.socket }) },
-      // The end of standard input means that `up` is gone, see parent-pipe.ts. Both outputs go to the log.
+      // Standard input is a pipe so that the component notices when `up` is gone; see parent-pipe.ts. Standard output
+      // and standard error go to the log.
       stdio: 'pipe',
     });
     part.input = child.stdin;
@@ -381,8 +388,9 @@ export class Supervisor {
   }
 
   /**
-   * Handles the components that have ended together with one process. If any of them had a job, all count as having had
-   * one, so that the supervisor does not give up idle tasks because another task's jobs keep crashing the process.
+   * Reports a process's exit to the broker, and then to the state machines of the components that it served. If any of
+   * them had a job, all count as having had one. An exit during a job does not count towards giving a component up, so
+   * idle tasks are not given up when another task's jobs keep crashing the shared process.
    */
   #ended(parts: readonly Part[], pid: number | undefined, exit: Exit, output?: Promise<LastOutput | null>): void {
     const isIdle = (state: PartState): boolean => state.phase === 'stopping' && state.isIdle === true;
@@ -444,7 +452,7 @@ export class Supervisor {
       });
       const view = { ...part.plan, state: part.state };
       queueMicrotask(() => this.#deps.onGivenUp(view));
-      return; // A stop turns it into "stopped".
+      return; // `part.stopped` resolves only when a stop request moves the failed component to "stopped".
     }
     part.resolveStopped();
   }

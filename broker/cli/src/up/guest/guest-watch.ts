@@ -18,7 +18,7 @@ import { Presence } from './presence.js';
 const POLL_MS = 5_000;
 
 export interface GuestWatch {
-  /** Replaces the rules, and resolves when the new ones are in force. The work gate does not open in between. */
+  /** Replaces the rules, and resolves when the new ones are in force. A pause under the old rules lasts until then. */
   readonly setRules: (rules: GuestRules) => Promise<void>;
   readonly end: () => void;
 }
@@ -112,7 +112,8 @@ async function holdsLease(stateDir: string): Promise<boolean> {
 }
 
 /**
- * Returns a check for running work. Jobs go on while the broker is unavailable, so its last reply applies meanwhile.
+ * Returns a function that checks whether the broker or a bridge has running work. While the broker is unavailable, the
+ * function uses the broker's last reply, because jobs keep running meanwhile.
  */
 function workProbe({ socket, stateDir }: UpConfig): () => Promise<boolean> {
   let hasJobs = false;

@@ -50,7 +50,10 @@ export class WakeHold {
   #isWanted = false;
   #refusal: string | null = null;
 
-  /** Why the last attempt failed, such as polkit's refusal of a user without a local seat. Null after a success. */
+  /**
+   * Why the last attempt to inhibit sleep failed, or null after a success. For example, polkit refuses a user who is
+   * not logged in locally.
+   */
   get refusal(): string | null {
     return this.#refusal;
   }

@@ -1,7 +1,8 @@
 /**
  * Finds out how long ago somebody last used this computer. For a desktop it queries GNOME, the X server, swayidle
- * (Wayland) and logind, in this order. Only an "idle" from logind counts, because some desktops never report to it.
- * Input on terminals counts too, including ssh sessions. If no source knows about a desktop, the result is unknown.
+ * (Wayland) and logind, in this order. A "not idle" from logind is ignored, because some desktops never report idleness
+ * to it. Input on terminals counts too, including ssh sessions. If there is a desktop but no source answers for it, the
+ * result is unknown.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readdirSync, statSync } from 'node:fs';

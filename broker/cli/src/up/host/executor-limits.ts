@@ -98,7 +98,8 @@ export class ExecutorLimits {
     if (this.#isAsking) return;
     this.#isAsking = true;
     const { socket } = this.host.plan.config;
-    // Ignore a failed query. The supervisor restarts a silent broker, and the journal keeps each job's elapsed time.
+    // Ignore a failed query, because a later poll still finds the overdue work: the supervisor restarts a silent
+    // broker, and the journal keeps each job's elapsed time.
     const stats = await askBroker(socket, ANSWER_WITHIN_MS, (client) => inspect(client, 'stats')).catch(() => null);
     if (stats?.data.stuck_work?.some(({ overdue }) => overdue)) await this.#replaceOverdue();
     this.#isAsking = false;

@@ -1,4 +1,4 @@
-/** Finds out when a host that a command has started has nothing left to do. */
+/** Detects when an on-demand host, which a command such as `submit` has started, has nothing left to do. */
 import { ANSWER_WITHIN_MS, askBroker, readBrokerStatus } from '../../client/health/broker-status.js';
 import { readSchedules } from '../../client/jobs/schedule-list.js';
 

@@ -36,7 +36,8 @@ export async function runHost(
 ): Promise<number> {
   const { log } = output;
   const { file, stateDir, socket, loginSocket } = first.config;
-  // Apply the `[guest]` rules before the signals are caught, and before a component could begin to work.
+  // Wait until the `[guest]` rules are in force before any component can take work. Do so before the signal handlers
+  // are installed, so that no stop begins while the host is only partly set up.
   const guest = await watchGuest(first.config, log);
   const broker = new BrokerLink(first.config);
   const supervisor: Supervisor = new Supervisor({

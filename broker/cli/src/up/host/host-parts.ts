@@ -1,6 +1,7 @@
 /**
- * Carries out the decisions of core/supervisor/host-step.ts: it passes their effects to the supervisor, keeps the policy
- * of the present state in force, and asks the broker for its jobs while the core waits for some.
+ * Drives the host's core, core/supervisor/host-step.ts. It passes the core's effects to the supervisor, keeps the
+ * broker's policy in line with the core's state, and polls the broker for running jobs while a stop or restart waits
+ * for them.
  */
 import { type BrokerStatus, readBrokerStatus } from '../../client/health/broker-status.js';
 import { awaitedJobs, jobName } from '../../client/host/patience.js';
@@ -33,7 +34,10 @@ export interface HostDependencies {
   readonly broker: BrokerLink;
   readonly log: UpLog;
   readonly onChange: () => void;
-  /** Plans the configuration in force again, because the host's first queued command adds components. */
+  /**
+   * Builds a new plan from the current configuration. The plan may differ, because the executors for queued commands
+   * are planned only once the first command has been queued.
+   */
   readonly replan: () => HostPlan;
 }
 
@@ -80,7 +84,7 @@ export class HostParts {
     return this.#state.phase.name !== 'running';
   }
 
-  /** Returns the jobs that a component finishes before it stops or restarts, or null if it is not going to. */
+  /** Returns the jobs that a component's stop or restart is waiting for, or null if neither is pending. */
   leavesAfter(name: string): readonly string[] | null {
     return this.#state.waitsFor.get(name) ?? null;
   }
@@ -123,7 +127,10 @@ export class HostParts {
     await this.#keepPolicyInForce();
   }
 
-  /** Stops a component, and then starts what the plan has under its name. A second call changes the stop policy. */
+  /**
+   * Stops a component, and starts it again from the current plan if that still has a component of this name. A second
+   * call changes the stop policy.
+   */
   replace(name: string, patience: Patience): void {
     this.#take({ type: 'restartRequested', name, patience });
   }
@@ -137,8 +144,9 @@ export class HostParts {
   }
 
   /**
-   * Sends the policy to the broker if it has changed. Call it when a component is given up, so that its ops no longer
-   * wait for it, and when a resident executor may have exited.
+   * Sends the policy to the broker if it has changed. Call it when a component is given up, so that the broker stops
+   * keeping ops waiting for that executor's restart. Also call it when a resident executor may have exited, so that the
+   * broker ends its hold.
    */
   updatePolicy(): void {
     if (this.#state.phase.name === 'stopped') return;

@@ -1,4 +1,4 @@
-/** Declares the objects of a running host that its status, its stop, its watches and its requests all use. */
+/** Declares the objects that `HostStatus`, `HostStop`, `HostWatches` and the request handler all depend on. */
 import type { UpLog } from '../../client/state-dir/host-log.js';
 import type { Supervisor } from '../components/supervisor.js';
 import type { ExecutorLimits } from './executor-limits.js';

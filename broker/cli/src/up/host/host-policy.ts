@@ -1,4 +1,7 @@
-/** Derives the policy that `up` gives its broker from the host's state, so that no change of state can be missed. */
+/**
+ * Builds the policy that `up` gives its broker. It is computed in full from the host's state each time, so it cannot
+ * miss a change of that state.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { ExecutorPolicy, HostPolicy } from '@reelhost/protocol';
 import type { UpConfig } from '../../config/config.js';
@@ -33,8 +36,8 @@ export function policyOf(host: HostState, { config, parts }: HostPlan, present: 
 }
 
 /**
- * Keeps only the rules that an executor needs until it exits, after a reload has removed it. Its other rules may name
- * resources that were removed too.
+ * Returns the plan of an executor that a reload has removed, with only the rules that it needs until it exits. The
+ * other rules are dropped, because they may name resources that the reload has removed too.
  */
 function withLastRules({ departures }: HostState, part: PartView): PartPlan {
   const { socket, private_socket, max_silence_ms } = part.rules ?? {};

@@ -33,7 +33,10 @@ export class HostStop {
   });
   readonly #pieces: HostPieces;
   readonly #endSignals: () => void;
-  /** These functions end the watches that would restart a component or request a second stop. */
+  /**
+   * These functions end the monitors that could otherwise restart a component, or request a second stop, while the host
+   * is stopping.
+   */
   readonly #endWatches: readonly (() => void)[];
 
   /** Catches the signals until {@link end}. */

@@ -60,7 +60,10 @@ export class HostWatches {
     if (this.#standby !== undefined) host.wake(followStandby(this.#standby, host.plan, supervisor));
   }
 
-  /** Call it when a vital component is given up. If it returns a promise, the stop must wait until that resolves. */
+  /**
+   * Lets `[notify]` read the host's problems when the broker or a bridge is given up, which ends the host. If it
+   * returns a promise, the host's stop must wait until that resolves.
+   */
   noteGivenUp(name: string): Promise<void> | undefined {
     return this.#notifier.noteGivenUp(name);
   }

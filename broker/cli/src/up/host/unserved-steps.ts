@@ -19,7 +19,10 @@ import { isGivenUp } from '../../core/supervisor/supervision.js';
 const ANSWER_WITHIN_MS = 5_000;
 /** How long an executor that was started by hand gets to reconnect. */
 const RECONNECT_WITHIN_MS = 10_000;
-/** How long a script may wait for a job that the stop keeps queued. The script may stop waiting by itself meanwhile. */
+/**
+ * How long a running job may wait for another job that the host's stop keeps queued. The delay gives the running job a
+ * chance to stop waiting by itself.
+ */
 const BRIEF_WAIT_MS = 10_000;
 
 export class UnservedSteps {
@@ -36,8 +39,9 @@ export class UnservedSteps {
   }
 
   /**
-   * Abandons those of `jobs`, and cancels those of their steps, that have waited too long for work to start. Resolves
-   * with whether any job or step was found waiting.
+   * Makes the host's stop give up waiting for each of `jobs` that has waited too long for an independent job, and
+   * cancels their steps that have waited too long for an executor. Resolves with whether any job or step was found
+   * waiting, even if not yet for too long.
    */
   async check(jobs: readonly HeldJob[], parts: readonly PartView[], { executors }: BrokerStatus): Promise<boolean> {
     const mayBeServed = parts.some(

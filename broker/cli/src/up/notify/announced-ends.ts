@@ -16,8 +16,9 @@ export interface AnnouncedEnds {
   /** The keys of the notices that have been sent for jobs that ended after `through`. */
   readonly later: readonly string[];
   /**
-   * Since when each state has been in `on`, which decides whether a job that ended after `through` needs a notice.
-   * Releases up to 0.14.0 do not store it; their records count as having always wanted each state.
+   * For each final state of a job, the time since which the `on` setting of `[notify]` has listed it. A job that ended
+   * earlier needs no notice. Releases up to 0.14.0 do not store this field, so their records are read as if `on` had
+   * always listed every state.
    */
   readonly wantedSince: WantedSince;
 }

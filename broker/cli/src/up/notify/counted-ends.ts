@@ -1,4 +1,7 @@
-/** Stores how many jobs have ended since the last `idle` notice, so that the next one counts them across restarts. */
+/**
+ * Stores how many jobs have ended since the last `idle` notice, so that the next notice has the right counts even after
+ * a restart of the host.
+ */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeWhole } from '@reelhost/daemon/whole-file';
@@ -9,7 +12,8 @@ const FILE = 'notify-idle.json';
 
 export interface CountedEnds extends EndTally {
   /**
-   * The counts cover the jobs that ended up to this time (Unix ms). The broker repeats later ones at the next start.
+   * The counts cover the jobs that ended up to this time (Unix ms). At the next start, the broker is asked for the jobs
+   * that ended later.
    */
   readonly through: number;
 }

@@ -14,7 +14,10 @@ export class EndFeed {
   readonly #closed = new AbortController();
   /** The connection to the broker, while the feed is subscribed. */
   #client: BrokerClient | undefined;
-  /** Handles the broker's pushes one after another, so that `through` never passes a job that is still being read. */
+  /**
+   * The promise chain that handles the broker's pushes one after another, so that `through` never advances beyond the
+   * end time of a job that is still being looked up.
+   */
   #reading = Promise.resolve();
 
   /**

@@ -18,7 +18,10 @@ export class HealthWatch {
     this.#timer = setTimeout(() => void this.#poll(), 0);
   }
 
-  /** Returns the notice for a component whose failure ends the host, unless `unhealthy` is announced. Never rejects. */
+  /**
+   * Returns the `unhealthy` notice about a component that was given up and so ends the host. Returns undefined if the
+   * host has already been announced as unhealthy. Never rejects.
+   */
   async lastNotice(givenUp: string): Promise<Notice | undefined> {
     return this.#rule.failedForGood()
       ? unhealthyNotice((await this.#readHealth())?.troubles ?? [], givenUp)
@@ -43,7 +46,7 @@ export class HealthWatch {
   async #readHealth(): Promise<{ troubles: Trouble[]; hasCrash: boolean } | undefined> {
     const { socket, stateDir, log } = this.host;
     try {
-      // A host that does not announce `unhealthy` never loads this code.
+      // Import these modules lazily, so that a host that does not announce `unhealthy` never loads them.
       const { readHostStatus } = await import('../../status/host-status.js');
       const { hasCrashTrouble } = await import('../../client/health/part-troubles.js');
       const { troubles, up, broker } = await readHostStatus({ socket, stateDir });

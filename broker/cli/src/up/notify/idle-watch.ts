@@ -1,8 +1,8 @@
 /**
  * Detects when the `idle` notice is due. No timer runs until a job has ended.
  *
- * This class has its own subscription to ended jobs, apart from the notifier's. After a crash each asks the broker for
- * the jobs that it has missed, and the jobs not yet counted differ from the jobs not yet announced.
+ * This class does not share the notifier's subscription to ended jobs, because after a crash the two resume from
+ * different times: this class from the last job that it counted, and the notifier from the last that it announced.
  */
 import type { BrokerClient } from '@reelhost/sdk';
 import { inspect, inspectPages } from '../../client/connect/connection.js';
@@ -85,7 +85,7 @@ async function isQueueEmpty(client: BrokerClient): Promise<boolean> {
   for await (const page of newestUntitledJobs(client, () => jobs['scheduled'] || 1, { state: 'scheduled' })) {
     if (page.some(({ waiting }) => waiting?.reason !== 'time')) return false;
   }
-  // A gateway's job is unfinished also between two of its ops.
+  // Check the open sessions too, because a gateway's job is still unfinished between two of its ops.
   for await (const page of inspectPages(client, 'sessions', { state: 'open' })) {
     for (const { session_id } of page) if ((await readSession(client, session_id)).ops.length > 0) return false;
   }

@@ -49,7 +49,10 @@ export class Notifier {
     this.#advance();
   }
 
-  /** Reads the problems of a host that is about to end because of this component. Undefined if no notice is wanted. */
+  /**
+   * Prepares the `unhealthy` notice, which {@link end} sends, about a component whose failure ends the host. The
+   * promise resolves when the host's problems have been read. Returns undefined if no such notice is wanted.
+   */
   noteGivenUp(name: string): Promise<void> | undefined {
     if (!this.host.isStopping()) this.#givenUp ??= this.#health?.lastNotice(name);
     return this.#givenUp?.then(() => undefined);
@@ -72,7 +75,8 @@ export class Notifier {
     while (config !== undefined && !this.#stop.signal.aborted && this.#dueIn() !== null) await this.#announce(config);
     clearTimeout(deadline);
     if (config === undefined) return;
-    // Store the time of the latest ended job, or each start would read the jobs that needed no notice again.
+    // Store the end time of the latest job. Otherwise every later start would fetch the jobs that needed no notice once
+    // more.
     if (this.#feed?.through !== this.#announced.through) this.#store();
     const givenUp = await this.#givenUp;
     if (givenUp !== undefined) await this.#run(config, givenUp, AbortSignal.timeout(GIVEN_UP_NOTICE_MS));

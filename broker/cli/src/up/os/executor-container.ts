@@ -1,5 +1,6 @@
 /**
- * Manages the container of one process of an executor whose command is `docker run` or `podman run`.
+ * Manages the container of one process of an executor whose command is `docker run` or `podman run`. That process is
+ * called the client.
  *
  * Order of events: stop an earlier container → the client runs → it exits → stop its container → the exit is reported.
  */

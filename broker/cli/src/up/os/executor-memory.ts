@@ -1,4 +1,4 @@
-/** Measures an executor's process and its programs, as a task's job is measured. */
+/** Measures the memory of an executor's process and its programs, in the same way as for a command task's job. */
 import { MemoryGauge, processesWithVariable, walkProcessTree } from '@reelhost/daemon/internal';
 import { processTable } from '@reelhost/daemon/platform';
 import { endGroup } from './signals.js';
@@ -45,7 +45,8 @@ export class ExecutorMemory {
     if (++this.#polls % FULL_SCAN_EVERY === 0) this.#unrelated.clear();
     const table = processTable(this.#unrelated);
     const own = table.get(this.pid);
-    // The executor has exited, or /proc shows the pids of another namespace.
+    // Measure nothing unless the pid is a child of `up`. If it is not, the executor has exited, or /proc shows the pids
+    // of another namespace.
     if (own?.parent !== process.pid) return [];
     const isSkipped = (pid: number): boolean =>
       this.#seen.has(pid) || Number(table.get(pid)?.start) < Number(own.start);

@@ -51,7 +51,7 @@ export function watchExecutorSockets(
     for (const part of parts()) {
       const { name, executor, state } = part;
       if (broker.stats === null || executor === undefined || state.phase !== 'running') continue;
-      // A disconnected executor that has a job may still deliver its result.
+      // Do not restart a disconnected executor that has a job, because it may still deliver the result.
       const owesReport = broker.stats.held_slots?.some(
         (slot) => slot.executor === executor && slot.reason !== 'starting',
       );

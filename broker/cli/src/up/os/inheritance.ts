@@ -17,7 +17,7 @@ const ALL_CPUS = 'f'.repeat(256);
 export function dropInheritance(): void {
   if (!existsSync('/proc/self/fdinfo')) return;
   for (const fd of readdirSync('/proc/self/fd').map(Number)) if (fd > 2) attempt(() => closeIfInherited(fd));
-  // Linux keeps the CPU and I/O priorities for each thread.
+  // Reset the CPU and I/O priorities of every thread, because Linux keeps them per thread.
   const threads = readdirSync('/proc/self/task');
   for (const thread of threads) attempt(() => setPriority(Number(thread), 0));
   runTool('ionice', '-c', '0', '-p', ...threads);
@@ -25,7 +25,8 @@ export function dropInheritance(): void {
   // changing only the main thread, from which children inherit.
   const policy = ['-o', '-p', '0', String(process.pid)];
   if (!runTool('chrt', '-a', ...policy)) runTool('chrt', ...policy);
-  // Add the CPUs that process 1 may use, and not all CPUs, to leave out those that the administrator has isolated.
+  // Widen the CPU affinity by the CPUs that process 1 may use. Allowing all CPUs would include those that the
+  // administrator has isolated.
   const cpus = attempt(() => (cpuMask(readLimits(1)) | cpuMask(readLimits(process.pid))).toString(16));
   runTool('taskset', '-a', '-p', cpus ?? ALL_CPUS, String(process.pid));
   attempt(() => {

@@ -1,6 +1,7 @@
 /**
- * Chooses the socket that a host's own processes use if the default one would vanish at a logout. It is never in the
- * home directory, which may be long, shared between machines, or unable to hold sockets. docs/adr/0028-a-lasting-socket.md
+ * Chooses the persistent socket, which a host's own processes use if the default socket would vanish at a logout. It is
+ * never in the home directory, which may have too long a path, be shared between machines, or be unable to hold
+ * sockets. See docs/adr/0028-a-lasting-socket.md.
  */
 import { existsSync, mkdtempSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -18,8 +19,8 @@ import { isGranted } from '../../config/task-sandbox.js';
 export function lastingSocket(config: UpConfig, env: NodeJS.ProcessEnv): string | undefined {
   if (!config.broker.enabled || !belongsToLogin(config, env)) return undefined;
   const usual = lastingSocketFolder();
-  // Do not use a folder that a sandbox may access. If `/tmp` is emptied, the broker recreates its sockets there, and
-  // the sandbox would see them.
+  // Do not use a folder inside a path that is granted to a task's sandbox. The sandbox hides the folder, but if `/tmp`
+  // is emptied, the broker recreates the folder and its sockets, and the sandbox would then see them.
   if (!hasSpace(dirname(usual)) || isGranted(usual, config)) return undefined;
   // If another user has taken the folder's usual name, reuse the previous host's folder, because waiting commands
   // reconnect there.
@@ -36,7 +37,8 @@ export function lastingSocket(config: UpConfig, env: NodeJS.ProcessEnv): string 
 /** Whether the configured socket is the default one in a login's runtime directory. */
 export function belongsToLogin({ socket, stateDir }: UpConfig, env: NodeJS.ProcessEnv): boolean {
   const runtimeDirs = [env['XDG_RUNTIME_DIR'], `/run/user/${ownUser()}`];
-  // Under cron `XDG_RUNTIME_DIR` is unset, and the socket comes from the last host's address file.
+  // Under cron `XDG_RUNTIME_DIR` is unset, and the socket's path comes from the last host's address file. Infer the
+  // runtime directory from that path if the last host had a persistent socket, or if the directory has vanished.
   const noted = notedAddress(stateDir);
   const base = dirname(dirname(socket));
   if (noted?.socket === socket && (noted.lasting !== undefined || !existsSync(base))) runtimeDirs.push(base);

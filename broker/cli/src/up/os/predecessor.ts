@@ -27,8 +27,9 @@ const NAMED_WITHIN_MS = 30_000;
 const POLL_MS = 50;
 
 /**
- * Takes the state directory for this process. Keep the lock until the end.
- * @throws CommandError alreadyRunning when the predecessor lives
+ * Locks the state directory for this process, and ends the processes that a killed `up` has left. The caller must keep
+ * the returned lock until the host has stopped.
+ * @throws CommandError alreadyRunning if an earlier `up` still runs
  */
 export async function takeOver(config: UpConfig, log: UpLog): Promise<LifeLock> {
   const { stateDir, file, socket } = config;
@@ -37,8 +38,8 @@ export async function takeOver(config: UpConfig, log: UpLog): Promise<LifeLock> 
     new CommandError(ExitCode.alreadyRunning, `reelhost up is already running on ${stateDir} (process ${pid})`);
   for (let until = Date.now() + NAMED_WITHIN_MS; ; await wait(POLL_MS)) {
     if (file !== LOCAL_HOST) {
-      // Also stop an on-demand host in the default state directory, where a command that does not know of the
-      // configured `state_dir` starts it.
+      // Also stop an on-demand host that uses our socket but runs in the default state directory. A command that does
+      // not know the configured `state_dir` starts its host there.
       const usual = defaultStateDir();
       if (usual !== stateDir && notedSocket(usual) === socket) await endOnDemandHost(usual, log);
       if (await endOnDemandHost(stateDir, log)) until = Date.now() + NAMED_WITHIN_MS;
@@ -59,7 +60,8 @@ export async function takeOver(config: UpConfig, log: UpLog): Promise<LifeLock> 
       return lock;
     } catch (error) {
       if (!(error instanceof LockedError)) throw error;
-      // Another host is starting. Its status file will say whether it is an on-demand host, which must be stopped.
+      // Another host holds the lock and is still starting. Unless we are an on-demand host ourselves, retry until its
+      // status file shows whether it is an on-demand host, which must be stopped.
       if (file === LOCAL_HOST || Date.now() > until) throw running(error.pid);
     }
   }

@@ -44,7 +44,10 @@ export class ResidentProcess {
     this.#host = hostMark(stateDir);
   }
 
-  /** Returns the executor's ids for the policy. Without a start id it gets no hold. */
+  /**
+   * Returns the executor's ids for the policy. The start id is left out while the executor may not start, such as
+   * during a backoff, so that the broker gives it no hold.
+   */
   idsIn(state: PartState): NonNullable<PartView['ids']> {
     const mayRun = startsWhenNeeded(state) || !['waiting', 'failed', 'stopped'].includes(state.phase);
     return { resident_id: this.#id, start_id: mayRun ? this.startId : undefined };
@@ -114,7 +117,8 @@ async function endMarked(mark: string, group?: number): Promise<void> {
   // Remember each process by its pid and start time, because a dying process stops showing the marker variable before
   // it has closed its devices.
   const seen = new Map<number, string>();
-  // Also kill the groups that marked processes lead, because `setproctitle` erases a worker's variables.
+  // Also kill the groups that marked processes lead, because a child that calls `setproctitle` overwrites its
+  // environment, and so no longer shows the marker variable.
   const groups = new Set(group === undefined ? [] : [group]);
   for (; ; await wait(POLL_MS)) {
     const marked = processesWithVariable(MARK_VARIABLE, mark).map(({ pid }) => pid);

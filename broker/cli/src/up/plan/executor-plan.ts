@@ -1,7 +1,7 @@
 /**
- * Plans the processes of `[[executor]]` and `[[task]]`. Each gets a socket of its own, by which the broker recognises it
- * in any language and behind any wrapper. It may be a foreign program, so it gets a short list of variables and those
- * that its block names.
+ * Plans the processes of `[[executor]]` and `[[task]]`. Each gets a socket of its own, by which the broker recognises
+ * it in any language and behind any wrapper. An executor may be a third-party program, so it inherits only a short list
+ * of environment variables, and those that its configuration block names.
  */
 import { dirname, join } from 'node:path';
 import { placeholdersOf } from '@reelhost/daemon/command-task';
@@ -124,8 +124,8 @@ export function offersOf(config: UpConfig): Offer[] {
 }
 
 /**
- * Plans the process that serves offered tasks. A host without an ffmpeg executor, which would transfer a session's
- * files, also gets a process that does only that.
+ * Plans the `offers` component, which serves the tasks offered to the gateway. The ffmpeg executor normally transfers a
+ * session's files, so a host without it also gets a `transfers` component for that.
  */
 function planOffers(host: Host): PartPlan[] {
   const { config } = host;
@@ -221,8 +221,8 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
   const base = planProcess(block, brokerName(name), host);
   const rules = {
     ...base.rules,
-    // Default to `auto` only for the owner's own programs, because built-in executors find the owner's socket
-    // themselves.
+    // `auto` makes the executor's socket private if the broker cannot look up who has connected. Only executors with a
+    // `command` need that default, because built-in executors find the owner's socket themselves.
     private_socket: block.private_socket ?? (command === undefined ? undefined : ('auto' as const)),
     uses,
     exclusive,
@@ -274,8 +274,8 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
     env: absoluteVariables(env, block.working_dir),
     isOurs: true,
     knownTasks,
-    // Remotion stays ready for a gateway, because it tracks the container engine and the platform's runtime image, on
-    // which the host's offer depends.
+    // The Remotion executor never goes on standby while the host works for a gateway, because it monitors the container
+    // engine and the platform's runtime image, on which the host's offer depends.
     ...(block.name === 'remotion' && { staysReady: true }),
   };
 }
@@ -388,8 +388,8 @@ function socketOf(executor: string, { socket, loginSocket, broker }: UpConfig): 
 }
 
 /**
- * Returns a built-in executor's common arguments. Such an executor lowers the priority of its programs, not its own,
- * and suspends them according to the work gate in the state directory.
+ * Returns a built-in executor's common arguments. With `--priority` the executor lowers the CPU priority of its
+ * programs, not its own. With `--state-dir` it reads the host's pause there, and suspends its programs if required.
  */
 function builtIn(name: string, block: ProcessConfig, socket: string | undefined, { config, logLevel }: Host): string[] {
   const priority = block.cpu_priority ?? config.guest.priority;
@@ -413,7 +413,10 @@ function transferFlags(config: UpConfig): string[] {
   ];
 }
 
-/** Lists the allowed object stores. A development gateway on this computer has its store here too. */
+/**
+ * Lists the object stores that may have a private address or use plain http. With `insecure_dev` this includes
+ * localhost, because a development gateway's store runs on this computer too.
+ */
 function storesOf({ allow_stores, bridge }: UpConfig): readonly string[] {
   const here = ['http://localhost:*', 'http://127.0.0.1:*', 'http://[::1]:*'];
   const { hostname, port } = new URL(bridge?.gateway ?? 'wss://none');
@@ -424,7 +427,10 @@ function storesOf({ allow_stores, bridge }: UpConfig): readonly string[] {
   ];
 }
 
-/** A gateway sends other people's media and arguments, so it needs a sandbox, unless it is a developer's own. */
+/**
+ * Whether built-in executors must use a sandbox. They must if the host works for a gateway, which sends other people's
+ * media and arguments, unless that is a development gateway (`insecure_dev`).
+ */
 function needsSandbox({ bridge }: UpConfig): boolean {
   return bridge?.enabled === true && !bridge.insecure_dev;
 }

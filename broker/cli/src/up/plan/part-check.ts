@@ -78,7 +78,7 @@ export async function askProgram(
   program: Pick<PartPlan, 'file' | 'args'> & { env: NodeJS.ProcessEnv; workingDir?: string | undefined },
 ): Promise<Refusal | null> {
   const { file, args, env, workingDir: cwd = '.' } = program;
-  // What follows `--` is a task's own command.
+  // Insert `--check` before `--`, because the arguments after that are a task's own command.
   const end = args.includes('--') ? args.indexOf('--') : args.length;
   const checking = [...args.slice(0, end), '--check', ...args.slice(end)];
   const { failure, stderr, timedOut } = await runShort(file, checking, { env, cwd, timeout: ANSWER_WITHIN_MS });
