@@ -74,7 +74,7 @@ export function follow(find: string, most: number, { news, lost, loggedOut }: Li
   const again = async (): Promise<void> => {
     source?.close();
     lost(heardAt);
-    // Check whether the session has ended, because `EventSource` does not report why it failed.
+    // Check whether the user is still logged in, because `EventSource` does not report why it failed.
     const status = await fetch('page/session', { signal: AbortSignal.timeout(SILENT_MS) }).then(
       (response) => response.status,
       () => 0,

@@ -1,4 +1,7 @@
-/** Groups jobs whose execution ids are `GROUP:…` and whose names are `TITLE / PART`, by sender, group and title. */
+/**
+ * Groups related jobs in the dashboard's lists. A job can join a group if its execution id has the form `GROUP:…` and
+ * its name the form `TITLE / PART`. Jobs with the same sender, `GROUP` and `TITLE` form one group.
+ */
 
 export interface Member {
   readonly name: string | null;

@@ -11,7 +11,10 @@ import { age, reasonOf, stateOf } from './words.ts';
 
 const FILTERS = ['All', 'Waiting', 'Running', 'Finished', 'Succeeded', 'Failed', 'Cancelled'];
 const PAGE_SIZE = 25;
-/** The maximum number of API requests for one page, because a search may return short pages. */
+/**
+ * The maximum number of API requests to fill one page of the list. A search may need several, because a reply can have
+ * fewer jobs than were requested.
+ */
 const MAX_REQUESTS = 10;
 
 export function Jobs({ find, now }: { find: string; now: number }): JSX.Element {

@@ -19,7 +19,7 @@ export function age(at: string | null, now: number): string {
 
 export function timeLeft(until: string, now: number): string {
   const minutes = Math.round((Date.parse(until) - now) / 60_000);
-  // `age` rounds down, which would turn 119 minutes into 1 h.
+  // Show both hours and minutes, because `age` would round 119 minutes down to 1 h.
   if (minutes > 60) return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
   return age(new Date(now).toISOString(), Date.parse(until));
 }
@@ -46,7 +46,7 @@ export function doing({ state, op, stage }: Doing): string {
 }
 
 /**
- * Extracts the speed and the time left from a runner's progress text, such as `0.26x, 0:09 left`. It parses the text
+ * Formats the speed and the time left, such as `0.26x, 0:09 left`. It parses them from the runner's progress text,
  * because `progress` in ReelBolt's protocol has no field for these figures.
  */
 export function pace(detail: string | null): string {

@@ -1,4 +1,7 @@
-/** Runs a private host for tests of chunked encodes. Its ffmpeg can log each chunk in a ledger and wait at one. */
+/**
+ * Runs a private host for tests of chunked encodes. A wrapper around its ffmpeg can log the start of each chunk in the
+ * file `ledger`, and can make chunks wait until the test lets them continue.
+ */
 
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,13 +19,16 @@ const scope = new Scope();
 afterAll(() => scope.close());
 const PRELOADED = await preloadFfmpeg(scope, process.env['REELHOST_FFMPEG']);
 const FFMPEG = PRELOADED.REELHOST_FFMPEG;
-/** The chunk number under which the ledger lists an encode in one piece, after the chunks were given up. */
+/** The chunk number that the ledger shows if a job abandons its chunks and encodes the whole file in one piece. */
 export const WHOLE = -1;
 export const LONG_WAIT = { timeoutMs: 120_000 };
 /** Options for `until` that poll less often, for a condition that starts a command each time. */
 export const SELDOM = { ...LONG_WAIT, everyMs: 750 };
 
-/** The last failed command's error output. A failed test shows it, because a comparison of exit codes would not. */
+/**
+ * The last failed command's error output. It is appended to a failed test's message, which would otherwise show only
+ * exit codes.
+ */
 let lastFailure = '';
 afterEach(({ task }) => {
   const error = task.result?.errors?.[0];
@@ -49,7 +55,10 @@ export class ChunkHost {
     return join(this.dir, name);
   }
 
-  /** Wraps ffmpeg in a script that logs each chunk in the ledger. Turns the sandbox off, which would hide that file. */
+  /**
+   * Wraps ffmpeg in a script that logs each chunk's start in the file `ledger`. It also turns the sandbox off, because
+   * the sandbox would hide that file from the script.
+   */
   keepLedger(): void {
     const script = `#!/bin/sh
 for last; do :; done

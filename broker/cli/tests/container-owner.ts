@@ -17,7 +17,7 @@ export const ENDLESS = 3_600;
 export class ContainerOwner extends Owner {
   constructor(private readonly image: string) {
     super();
-    // Without an address, the client would use the machine's own engine.
+    // Require the address of the tests' container engine, because Docker would otherwise use the machine's own engine.
     expect(ENGINE).toMatch(/^unix:/);
     Object.assign(this.env, { DOCKER_HOST: ENGINE });
     this.write('contained.py', readFileSync(PROGRAM));

@@ -14,7 +14,7 @@ export class FaultyEncodes extends ChunkHost {
     this.disk = await FaultyDisk.mount(this.#scope, { dir: this.path('disk') });
     symlinkSync(this.disk.backing, this.path('backing'));
     this.makeVideo('small.mp4', 4);
-    // The padding makes ffmpeg read the file in about thirty calls.
+    // Pad the video to a constant bit rate, so that ffmpeg needs about thirty calls to read the file.
     const padded = '-c:v libx264 -g 25 -b:v 2M -minrate 2M -maxrate 2M -bufsize 100k -nal-hrd cbr -c:a copy';
     this.ffmpeg(...`-i small.mp4 ${padded} backing/in.mkv`.split(' '));
   }

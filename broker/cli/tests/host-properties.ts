@@ -1,7 +1,8 @@
 /**
  * Checks the supervisor's promises against what the simulated processes really do and what the broker has read.
  *
- * 1. Every stop ends, also if the policy cannot be written or the broker is gone. Only its jobs may wait for a full disk.
+ * 1. Every stop ends, even if the policy cannot be written or the broker is gone. A full disk may delay a stop only by
+ *    holding up a job that the stop waits for.
  * 2. No job that the stop or the reload waits for is interrupted.
  * 3. A component is stopped only by a stop, a restart, a reload that changes or removes its process, or lack of work.
  * 4. A successor starts only after its predecessor has exited, and after the broker has withdrawn the predecessor's tasks.
@@ -148,7 +149,8 @@ export class HostProperties {
     this.#due.delete(name);
     if (!isSuccessor) return;
     this.#check(4, ![...programs].some(({ plan }) => plan.name === name), `the predecessor of ${name} runs`);
-    // The supervisor tries only once to notify the broker, so that a failing broker cannot hold up a restart.
+    // Skip the check of the registered tasks during a fault. The supervisor reports an executor's exit to the broker
+    // only once, so that a failing broker cannot hold up a restart, and the fault may have lost that report.
     if (executor === undefined || this.#hasTrouble) return;
     // Ignore the placeholder of a non-resident executor that is already leaving standby, because the job that woke it
     // will run on the successor.
@@ -184,13 +186,18 @@ export class HostProperties {
     const patience = lesser(this.stop?.patience, this.#due.get(name));
     const isAwaited =
       patience === 'all' || (patience === 'unrepeatable' && !this.#isRepeatable(run, this.#due.has(name)));
-    // A stop goes on without its policy, so the broker may have started the job just now.
+    // During a fault, a stop proceeds even if the broker has not read the policy that blocks new jobs. The broker may
+    // then have just started this job, so its interruption is excused.
     const isUnannounced = this.stop !== undefined && this.#hasTrouble;
     const isExcused = isUnwanted || isUnannounced || this.#abandoned.has(jobId);
     this.#check(2, !isAwaited || isExcused, `${task} ${jobId.slice(-4)} is interrupted with ${name}`);
   }
 
-  /** A step runs again if its script does. A restart, unlike a stop, also lets a script wait for the next attempt. */
+  /**
+   * Returns whether the job would run again after an interruption. In a restart, every idempotent job does, because a
+   * script that waits for it keeps waiting for the next attempt. Otherwise the job must be idempotent or a step, and a
+   * script that waits for it must be idempotent too, because a step runs again only if its script does.
+   */
   #isRepeatable({ jobId, task, isStep }: Run, isRestart: boolean): boolean {
     const waiter = this.#runs.find(({ awaits }) => awaits === jobId);
     const [isOwn, isWaiters] = [!task.endsWith(ONCE), waiter?.task.endsWith(ONCE) !== true];
@@ -242,7 +249,10 @@ export class HostProperties {
     return [...this.host.programs].flatMap(({ runs }) => [...runs]);
   }
 
-  /** A stop may give up on work that a running job waits for only if the plan has no working executor for it. */
+  /**
+   * Checks that a stop was right to give up on the job `id`, for which a running job waits. It may do so only if the
+   * plan has no working executor for that job.
+   */
   #checkUnserved(id: string | undefined): void {
     const { broker, status, broken } = this.host;
     if (id === undefined || this.#hasTrouble) return;

@@ -53,7 +53,7 @@ export function reelhost(...args: string[]): Answer {
     REELHOST_HOME: join(dir, 'home'),
     NODE_OPTIONS: process.env['NODE_OPTIONS'],
     DOCKER_HOST: process.env['DOCKER_HOST'],
-    // A computer without ffmpeg on PATH must give the same answers.
+    // Pass on the paths of ffmpeg and ffprobe, so that the tests also pass on a machine that has neither on PATH.
     REELHOST_FFMPEG: process.env['REELHOST_FFMPEG'],
     REELHOST_FFPROBE: process.env['REELHOST_FFPROBE'],
   };

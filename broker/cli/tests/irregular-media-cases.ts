@@ -1,4 +1,7 @@
-/** Lists test files that pause, change their format midway or hide parts, in the form of media-cases.ts. */
+/**
+ * Lists test files that hold a frame for a long time, change their format midway, or hide media behind an edit list.
+ * Each entry is a `MediaCase` of media-cases.ts.
+ */
 import { expect } from 'vitest';
 import { audioSeconds, ffmpeg, inspect } from './media-tools.js';
 
@@ -23,7 +26,10 @@ const PILLARBOXED = {
     expect(Math.abs(row.filter((value) => value > 128).length - (72 * 72) / 128)).toBeLessThan(2);
   },
 };
-/** Matches these notices and an optional `ffmpeg_error`, because joining two streams breaks the continuity counter. */
+/**
+ * Matches the notices `codes`, optionally followed by `ffmpeg_error`. ffmpeg may report an error for two concatenated
+ * MPEG-TS files, because their packets' continuity counter jumps at the join.
+ */
 const joined = (codes: string) => expect.stringMatching(new RegExp(`^${codes}( ffmpeg_error)?$`));
 
 /** The irregular cases, by file name. */

@@ -1,4 +1,7 @@
-/** Kills encodes as the kernel does when memory runs out. Outputs are named like chunks, so `holdFrom` holds them. */
+/**
+ * Kills encodes as the kernel does when memory runs out. The outputs are named like chunks, so that
+ * `ChunkHost.holdFrom` can make these encodes wait too.
+ */
 import { writeFileSync } from 'node:fs';
 import { until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, beforeEach, expect } from 'vitest';

@@ -5,7 +5,10 @@ import { IRREGULAR } from './irregular-media-cases.js';
 import { audioSeconds, colours, combing, inspect } from './media-tools.js';
 import { RECORDINGS } from './recording-cases.js';
 
-/** The expected reason of a failure, or facts about the output. Without `notices`, the encode must give no notice. */
+/**
+ * What a preset must make of a file: either a pattern for its error message, or the expected properties of its output.
+ * If `notices` is absent, the encode must give no notice.
+ */
 export type Outcome =
   | RegExp
   | { notices?: string; streams?: object[]; tags?: object; check?(file: string, notices: string, input: string): void };

@@ -22,7 +22,10 @@ export function colours(file: string, count = 1): number[] {
   return [...ffmpeg('/', '-i', file, '-vf', rgb, ...'-frames:v 1 -f rawvideo -'.split(' '))];
 }
 
-/** Returns how much neighbouring lines differ, relative to lines of the same field. Above 1, the video shows combs. */
+/**
+ * Measures interlacing artefacts: the difference between adjacent lines, divided by that between lines two apart. A
+ * result above 1 means that the video shows combing.
+ */
 export function combing(file: string, width: number): number {
   const luma = ffmpeg('/', '-i', file, ...'-pix_fmt gray -f rawvideo -'.split(' '));
   const apart = (lines: number) =>

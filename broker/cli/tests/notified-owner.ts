@@ -1,4 +1,4 @@
-/** Helps to test `[notify] on`, with a host whose clock can skip the time in which it only waits. */
+/** Provides fixtures for tests of `[notify] on`, including a clock that jumps forward whenever the host is idle. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { SkippingClock } from '@reelhost/fixtures/harness';

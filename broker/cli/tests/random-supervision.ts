@@ -16,7 +16,10 @@ const FULL_DISK_MS = 60_000;
 const FAULTS = ['isDiskFull', 'isBrokerSlow'] as const;
 const PATIENCES: readonly Patience[] = ['all', 'unrepeatable', 'none'];
 
-/** The first version of each configuration block. For most, 0 omits the block and a change alters its process. */
+/**
+ * The initial version number of each configuration block, from which `textOf` builds the configuration. For most
+ * blocks, version 0 omits the block, and a different version changes its process, so a reload must restart it.
+ */
 const FIRST_VERSIONS = {
   script: 1,
   plain: 1,
@@ -35,7 +38,7 @@ const BLOCKS = Object.keys(FIRST_VERSIONS) as (keyof Versions)[];
 
 export class RandomSupervision {
   readonly checks: HostProperties;
-  /** The state of each topic's random number generator. */
+  /** The state of the random number generators, one for each topic, such as `actions` or `delay`. */
   readonly #series = new Map<string, number>();
   readonly #jobs: string[] = [];
   #versions: Versions;
@@ -107,7 +110,8 @@ export class RandomSupervision {
     this.#request(`reload ${change.join(' ')}`, async () => {
       const { plan, host } = checks;
       const versions = { ...this.#versions, ...Object.fromEntries(change) };
-      // A broker that is down or slow would refuse the policy only after the reload has been accepted.
+      // Simulate a refused policy only if the broker replies promptly. A broker that is down or slow would refuse it
+      // only after `up` has accepted the reload.
       host.isPolicyRefused = isRefused && host.broker.isUp && !host.isBrokerSlow;
       await checks.reload(textOf(versions));
       if (host.isPolicyRefused) checks.troubleAt = Date.now();
@@ -159,7 +163,8 @@ export class RandomSupervision {
     const { checks } = this;
     checks.host.broken.clear();
     await checks.host.pass(SETTLE_MS);
-    // A script may wait for ever for a task that a reload has removed, and so keep its own executor from stopping.
+    // Cancel all jobs, because a script may wait for ever for a task that a reload has removed, and would then keep its
+    // own executor from stopping.
     for (const id of checks.host.broker.isUp ? this.#jobs : []) checks.host.broker.ask('cancel', { job_id: id });
     await checks.host.pass(SETTLE_MS);
     if (checks.stop === undefined) checks.checkSettled();
@@ -170,7 +175,7 @@ export class RandomSupervision {
   async #stop(): Promise<void> {
     const { checks } = this;
     const { host } = checks;
-    // Three stops in eight meet a fault that does not pass by itself.
+    // For three seeds in eight, inject a fault that does not clear by itself during the stop.
     if (this.seed % 8 === 3) this.#disturb('isDiskFull', 2 * STOP_WITHIN_MS);
     if (this.seed % 8 === 5) this.#disturb('isBrokerSlow', 2 * STOP_WITHIN_MS);
     if (this.seed % 8 === 7) this.#crash('broker', true);
@@ -184,7 +189,8 @@ export class RandomSupervision {
     for (let action = 0; action < 4; action++) await this.#actAndWait();
     if (this.#below(6) === 0) this.#signal('SIGINT');
     await this.#awaitExit(FULL_DISK_MS);
-    // A job may wait for an executor that cannot start without a new policy, and the stop rightly waits with it.
+    // Free the disk if jobs still run. A job may be waiting for an executor that cannot start until a new policy is
+    // written, and the stop is right to wait for that job.
     if (host.isDiskFull && [...host.programs].some(({ runs }) => runs.size > 0) && checks.stop?.patience !== 'none') {
       checks.note('> the disk has room again');
       host.isDiskFull = false;

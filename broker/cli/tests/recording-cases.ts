@@ -1,14 +1,23 @@
-/** Lists generated equivalents of what phones, browsers and broadcasts record, in the form of media-cases.ts. */
+/**
+ * Lists generated test files that imitate the recordings of phones, browsers and broadcasts. Each entry is a
+ * `MediaCase` of media-cases.ts.
+ */
 import { expect } from 'vitest';
 import { colours, ffmpeg, inspect } from './media-tools.js';
 
-/** Orange, skin, sky, red, a pale tint, and two greys for the highlights. */
+/**
+ * The colour patches of the HDR cases: orange, skin, sky, red and a pale tint to check hues, then white and light grey
+ * to check the contrast of highlights.
+ */
 const PATCHES = ['f08020', 'e0ac8c', '5a96e6', 'd02828', 'ffd0b0', 'ffffff', 'c0c0c0'];
 const HABLE = 'zscale=t=linear:npl=100,format=gbrpf32le,zscale=p=709,tonemap=hable:desat=0,zscale=t=709:m=709:r=tv';
 const hue = ([r = 0, g = 0, b = 0]: Iterable<number>) =>
   (Math.atan2(Math.sqrt(3) * (g - b), 2 * r - g - b) * 180) / Math.PI;
 
-/** Returns a case in which zimg converts the patches to HDR, with white at `nits`. `stated` stores that peak too. */
+/**
+ * Returns a case whose input is `PATCHES`, converted to HDR by zimg with white at `nits`. If `stated` is true, the file
+ * also declares that peak brightness in its metadata (MaxCLL).
+ */
 function hdr(name: string, transfer: string, nits: number, stated = false) {
   const sources = PATCHES.map((hex) => `color=0x${hex}:d=0.08:s=32x64,format=gbrp[c${hex}];`).join('');
   const stack = `${sources}${PATCHES.map((hex) => `[c${hex}]`).join('')}hstack=${PATCHES.length}`;
@@ -33,7 +42,10 @@ const replacing = (from: string, to: string) => (bytes: Buffer) =>
 const withBlockStart = (bytes: Buffer) => Buffer.concat([bytes, Buffer.from([0xa3])]);
 const cutTo = (share: number) => (bytes: Buffer) => bytes.subarray(0, Math.round(bytes.length * share));
 const withUnknownDuration = (bytes: Buffer) => bytes.fill(0xff, bytes.indexOf('mdhd') + 20, bytes.indexOf('mdhd') + 24);
-/** An SEI with one pair of CEA-608 bytes (ATSC A/53 part 4), before the first slice. */
+/**
+ * An H.264 SEI message with one pair of CEA-608 caption bytes (ATSC A/53 part 4), to be inserted before the first
+ * slice.
+ */
 const CAPTION = Buffer.from('00000106040eb500314741393403c1fffcc8e9ff80', 'hex').toString('latin1');
 const withCaption = replacing('\0\0\x01\x65', `${CAPTION}\0\0\x01\x65`);
 const hasCaptions = (file: string) => JSON.stringify(inspect(file, '-show_frames')).includes('A53');

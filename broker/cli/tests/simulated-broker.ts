@@ -8,7 +8,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { HostPolicy } from '@reelhost/protocol';
 import { BrokerError, type ClientOptions } from '@reelhost/sdk';
 
-// The CLI does not import the broker. It finds it by its path and starts it, and so does this simulation.
+// Load the broker's test bench by its path. The CLI does not import the broker either, but starts it by its path.
 const brokerFolder = dirname(dirname(createRequire(import.meta.url).resolve('@reelhost/broker/main')));
 const { CoreBench } = await import(join(brokerFolder, 'tests/core-bench.ts'));
 

@@ -45,7 +45,9 @@ export interface Observer extends Pick<ProgramDependencies, 'below' | 'onRun'> {
 
 export class SimulatedHost {
   readonly broker: SimulatedBroker;
-  /** The programs that run, and the resident ones whose child processes still do. */
+  /**
+   * The running programs. A resident executor stays in the set after its exit, until its child processes have ended.
+   */
   readonly programs = new Set<Program>();
   /** The names of the components that die at each start. */
   readonly broken = new Set<string>();

@@ -29,7 +29,7 @@ export interface ProgramDependencies {
   readonly readPolicy: () => HostPolicy;
   /** Whether a program with this name dies before it connects. */
   readonly isBroken: (name: string) => boolean;
-  /** Returns a seeded random integer below `limit`. Each topic has its own series. */
+  /** Returns a seeded random integer below `limit`. Each `topic` has its own random number generator. */
   readonly below: (limit: number, topic: string) => number;
   readonly onRun: (program: Program, run: Run) => void;
 }
@@ -38,7 +38,10 @@ const POLL_EVERY_MS = 100;
 
 /** The suffix of an executor's second task, which is not idempotent. */
 export const ONCE = '.once';
-/** The options of each job. Its timeout outlasts any simulation, so it never ends a stop that would otherwise hang. */
+/**
+ * The options of each job. The timeout is longer than any simulation, so that a job that times out cannot hide a
+ * hanging stop.
+ */
 export const JOB_OPTIONS = { retries: 0, timeout_ms: 86_400_000 };
 
 /** Returns the name of an executor's idempotent task. */
@@ -93,7 +96,7 @@ export class Program {
   async #connect(): Promise<void> {
     const { broker } = this.around;
     const { executor, knownTasks } = this.plan;
-    // An executor's socket exists only while the policy names that executor.
+    // Wait until the broker runs with a policy that names this executor, because only then does its socket exist.
     while (this.isAlive && !(broker.isUp && executor in broker.policy.executors)) await wait(POLL_EVERY_MS);
     if (!this.isAlive || this.isTerminated) return;
     const runs = [...this.runs];

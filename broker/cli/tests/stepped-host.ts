@@ -1,4 +1,7 @@
-/** Gives `stepHost` one input at a time. Nothing happens by itself: the test is the broker, and every process. */
+/**
+ * Drives the supervisor's state machine, `stepHost`, one input at a time. No broker or process runs, so the test must
+ * supply their replies and exits.
+ */
 import {
   beginHost,
   type HostEffect,
@@ -50,7 +53,7 @@ export class SteppedHost {
     return this.step({ type: 'restartRequested', name, patience });
   }
 
-  /** Requests a stop, whose policy the broker confirms. */
+  /** Requests a stop, and then simulates the broker's confirmation of the stop's policy. */
   stop(patience: Patience = 'all'): string[] {
     this.step({ type: 'stopRequested', patience });
     return this.confirm();

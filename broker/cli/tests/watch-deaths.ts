@@ -1,6 +1,7 @@
 /**
- * Kills each process of a watched folder at given stages of a film. A ledger that ffmpeg itself writes shows what ran.
- * Afterwards each film has one whole result, and no finished work was done again.
+ * Kills the watch, the broker, the executor or `up` at given stages of encoding a watched folder's films. A wrapper
+ * around ffmpeg logs each run in a ledger file. The tests then check that each film has one complete result, and that
+ * no finished work was repeated.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import {
@@ -36,7 +37,7 @@ const environment = (): NodeJS.ProcessEnv => ({
 
 function startWatch(folder: string, ...more: string[]): { child: ChildProcess; ended: Promise<number | null> } {
   const places = [join(home, folder), '--out', join(home, `${folder}-out`), '--settle', '200ms', ...more];
-  // With -re a film takes a second, so a kill finds ffmpeg at work.
+  // `-re` makes each encode take a second, so that ffmpeg is still running when the test kills a process.
   const command = [
     '--',
     '-re',
@@ -120,7 +121,8 @@ echo "ends $film" >> '${ledger}'
         expect(made.equals(whole)).toBe(true);
       }
       const ends = lines('ends', folder);
-      // Between the end of ffmpeg and the durable note, a killed executor must begin again.
+      // Allow one extra encode if the executor may have died after ffmpeg ended, but before that success was recorded
+      // on disk.
       const again = (victim === 'executor' || victim === 'up') && stage === 'ends' ? 1 : 0;
       expect(ends.length).toBeLessThanOrEqual(2 + again);
       expect(new Set(ends).size).toBe(2);

@@ -1,6 +1,6 @@
 /**
- * Creates a private certificate authority, for a gateway in a network that has none. Invitations carry the fingerprint
- * of its key, so nobody has to copy a certificate file.
+ * Creates a private certificate authority, for a gateway in a network that has none. The invitations with which hosts
+ * pair carry the fingerprint of the authority's key, so nobody has to copy a certificate file.
  */
 import {
   createECDH,

@@ -11,7 +11,7 @@ export interface CertificatePair {
   readonly key: string;
 }
 
-/** The files are polled, because a file watch misses the swapped links of certbot and Kubernetes. */
+/** The polling interval. A file watcher would miss renewals by certbot and Kubernetes, which replace symbolic links. */
 const POLL_EVERY_MS = 10_000;
 
 /** Calls `use` with each new valid pair, at a poll or at SIGHUP. @returns a function that stops following the files */

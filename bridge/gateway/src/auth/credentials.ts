@@ -1,8 +1,8 @@
 /**
- * Checks the credential of a hello (specification: Connection handshake and authentication). The order matters: first
- * an unknown or revoked device, then the clock, then the signature. Only a good signature uses up its nonce, so an
- * unauthenticated client cannot use up the nonces of others. The log gets the exact reason; the peer gets only the
- * close code.
+ * Checks the credential in a runner's `hello` (specification: Connection handshake and authentication). The order of
+ * the checks matters: first that the device is known and not revoked, then its clock, then its signature. The nonce is
+ * marked as used only after a valid signature, so an unauthenticated client cannot use up the nonces of others. The
+ * exact reason for a refusal goes to the log; the runner gets only the close code.
  */
 import { createPublicKey, verify } from 'node:crypto';
 import { Point } from '@noble/ed25519';
@@ -105,8 +105,8 @@ export function publicKeyOf(text: string): string {
 }
 
 /**
- * Rejects invalid keys and those of small order. node:crypto accepts the latter, although one fixed signature then
- * verifies any text.
+ * Returns false for an invalid Ed25519 key, and for a key of small order. node:crypto accepts a key of small order,
+ * although one fixed signature is then valid for any text.
  */
 function isSoundKey(raw: Uint8Array): boolean {
   try {

@@ -29,7 +29,7 @@ import { planParts } from './plan/plan.js';
 export interface UpOptions {
   readonly check?: boolean | undefined;
   readonly logLevel?: string | undefined;
-  /** The ffmpeg executor starts with its first job. */
+  /** Whether the ffmpeg executor begins on standby, so that its process starts only when its first job arrives. */
   readonly lazy?: boolean | undefined;
 }
 
@@ -41,7 +41,8 @@ export async function up(options: UpOptions & { config?: string; local?: boolean
   let isBare = options.local !== true && options.check !== true && resumesWithoutConfig(options);
   if (isBare) printNotice(`${paths.config} does not exist, so this host runs only ffmpeg and queued commands`);
   const read = async (): Promise<UpConfig> => {
-    // Once the configuration file has existed, a reload must fail if it is missing, and not stop all its components.
+    // Stop using the default configuration as soon as the file exists. If the file goes missing later, a reload then
+    // fails, instead of returning to the defaults and stopping the configured components.
     isBare &&= resumesWithoutConfig(options);
     if (isBare) return defaultConfig(paths);
     return options.local === true ? readLocalConfig(paths) : readConfig(paths);
@@ -52,7 +53,7 @@ export async function up(options: UpOptions & { config?: string; local?: boolean
 /** Runs a host with this configuration. Without `reread` it cannot be reloaded. @returns the exit code */
 export async function upWith(config: UpConfig, options: UpOptions, reread?: () => Promise<UpConfig>): Promise<number> {
   refuseWindows();
-  // A reload must plan with the same environment, or it would find every component changed.
+  // Copy the environment, so that a reload plans with the same variables. Otherwise every component would seem changed.
   const env = { ...process.env };
   const planOf = (next: UpConfig): HostPlan => {
     const parts = planParts(next, options.logLevel ?? next.log_level, env);
@@ -69,7 +70,7 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     print(`${config.file} is valid; it starts: ${plan.parts.map(({ name }) => name).join(', ')}`);
     return ExitCode.done;
   }
-  // The state directory's files name processes that `up` kills, so no other user may write there.
+  // Make sure that no other user can write to the state directory, because its files name processes that `up` kills.
   makeFolder('state_dir', config.stateDir, takeStateFolder);
   const stream = config.file === LOCAL_HOST ? null : process.stderr;
   const output = upOutput(config.stateDir, stream, options.logLevel ?? config.log_level);
@@ -86,14 +87,14 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     const placedPlanOf = (next: UpConfig): HostPlan =>
       planOf(lasting && next.socket === config.socket ? { ...next, socket: lasting, loginSocket: next.socket } : next);
     watchParentPipe();
-    // The command that starts a host on demand prints this warning itself.
+    // Warn if systemd will kill the host early. For an on-demand host, the command that started it prints this warning.
     if (config.file !== LOCAL_HOST) {
       void earlyEndWarning('host', config.stateDir).then((reason) => {
         if (reason !== undefined) output.log('warn', 'up.ends_early', { reason });
       });
     }
-    // Plan again, because the previous `up` may have received the host's first queued command meanwhile, which adds the
-    // executors for commands.
+    // Plan again instead of using `plan`. While `takeOver` waited for the previous `up` to end, the owner may have
+    // queued the host's first command, and the plan must then include the executors for queued commands.
     return await runHost(placedPlanOf(config), output, placedPlanOf, reread, options.lazy);
   } finally {
     lock.release();
@@ -118,7 +119,7 @@ function makeFolder(setting: string, path: string, make: (path: string) => unkno
   }
 }
 
-/** @throws CommandError when a broker uses the socket, or another user has it */
+/** @throws CommandError if a broker listens on the socket, or it is forbidden, as when another user owns it */
 async function refuseUsedSocket(socket: string): Promise<void> {
   const { code, reason } = await readBrokerStatus(socket);
   if (code === 'socket_forbidden') throw new CommandError(ExitCode.badConfig, `socket: ${reason}`);

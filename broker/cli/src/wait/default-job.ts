@@ -1,4 +1,4 @@
-/** Chooses the job of `reelhost follow` without an id. */
+/** Chooses the job that `reelhost follow` follows if the user gives no id. */
 import type { Broker } from '../client/connect/connection.js';
 import type { JobEntry } from '../client/jobs/history.js';
 import { isLocal, listJobs, selectJobs } from '../client/jobs/job-filter.js';

@@ -1,4 +1,4 @@
-/** Prints the outcomes of jobs in the order of their positions, and no faster than standard output is read. */
+/** Prints job outcomes in the order in which the jobs were listed, and no faster than standard output is read. */
 import { once } from 'node:events';
 import type { JobOutcome } from '@reelhost/sdk';
 import { releaseOutcome } from './outcome-spool.js';

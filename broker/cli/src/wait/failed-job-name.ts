@@ -4,10 +4,16 @@ import { discreetName } from '../client/jobs/discreet-name.js';
 import { findEntries, type JobEntry } from '../client/jobs/history.js';
 import { untilEnd } from '../client/progress/job-wait.js';
 
-/** The lookup is brief, because the host may have stopped with this failure, and a name is not worth waiting for. */
+/**
+ * How long to wait for the broker's reply. The limit is short, because the host may have stopped when the job failed,
+ * and a name is not worth a long wait.
+ */
 const ANSWER_WITHIN_MS = 2_000;
 
-/** Reads the job again to name it, because only the ended job shows which step has failed. Never rejects. */
+/**
+ * Returns a failed job's name, including the step that failed. If the job was unfinished when `wait` selected it, it is
+ * read again from the broker to find that step. Never rejects.
+ */
 export async function failedJobName(
   client: BrokerClient,
   selected: JobEntry | undefined,

@@ -36,7 +36,8 @@ export class Failures {
     });
     const removed = jobs.filter((job) => job === undefined).length;
     const doneNotFound = done - jobs.filter((job) => job?.state === 'done').length;
-    // A removed job's task, name and age are unknown, so it counts only if the filter selects by none of them.
+    // Report a removed failure only if more jobs are missing than the successful ones can account for. A removed job's
+    // task, name and age are unknown, so it also counts only if the filter selects by none of them.
     const matchesAll = (this.filter.keys ?? this.filter.find ?? this.filter.since) === undefined;
     if (matchesAll && removed > Math.max(0, doneNotFound)) this.hasUnread = true;
   }

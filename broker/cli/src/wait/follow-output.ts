@@ -30,7 +30,11 @@ export interface FollowJobOptions extends PathOptions {
   readonly timeout?: number;
 }
 
-/** @returns 0 if the job succeeded and no redirected output has a gap, else 1; 130 after Ctrl-C */
+/**
+ * Runs `reelhost follow`.
+ * @returns 0 if the job succeeded, 130 after Ctrl-C, else 1
+ * @throws CommandError if the job succeeded, but the copy of its output is incomplete and goes to a file or a pipe
+ */
 export async function followJob(word: string | undefined, options: FollowJobOptions): Promise<number> {
   const waitLimit = options.timeout === undefined ? undefined : new WaitLimit(options.timeout);
   const host = { ...options, wait: true, waitLimit };
@@ -66,7 +70,7 @@ export async function followSubmitted(
   return followLive(client, handle, output, { interrupt, cancels: true }).finally(() => output.stop());
 }
 
-/** @throws CommandError unless this user can read what this host's jobs print from now on */
+/** Checks that the host keeps the output of its jobs, and that this user may read it. @throws CommandError if not */
 export function requireOutput(client: BrokerClient): void {
   if (client.terms.maxOutputBytes === undefined) {
     const advice = 'run "reelhost stop --wait" and try again';
@@ -117,7 +121,8 @@ async function followLive(
   const code = await follow(client, [{ handle }], { ...limits, asRecords: false, line: output.line, printOutcome });
   const [outcome] = ends;
   if (outcome === undefined) return code;
-  // Wait until the job has stopped, because it may still print. Only a further interrupt ends this wait.
+  // A failed or cancelled job's program may still run and print, so wait until it has stopped. If the user has already
+  // pressed Ctrl-C, only a second Ctrl-C ends this wait.
   const interrupt = limits.interrupt.aborted ? interruptSignal() : limits.interrupt;
   if (outcome.state !== 'completed') await untilEnd(untilStopped(client, handle.jobId), interrupt);
   if (interrupt.aborted) return INTERRUPTED;
@@ -131,7 +136,8 @@ async function finish(id: string, output: OutputFollower, outcome: JobOutcome): 
   const end = endOf(id, outcome);
   printEndNotice(end, false);
   if (end.state !== 'done') return ExitCode.unexpected;
-  // A gap is an error unless both streams go to a terminal, because a script sees the exit code but not the note.
+  // Missing output is an error unless both streams go to a terminal, because a script checks the exit code and would
+  // not see the notice about the gap.
   if (!output.hasGap || (process.stdout.isTTY && process.stderr.isTTY)) return ExitCode.done;
   const advice = 'for large output, let the job write a file';
   throw new CommandError(

@@ -47,7 +47,7 @@ export async function follow(
   const only = jobs.length === 1 ? jobs[0]?.handle : undefined;
   const name = only === undefined ? count(jobs.length, 'job') : shortId({ id: only.jobId });
   const bar = options.line ?? new ProgressLine(name, cancels ? 'Ctrl-C cancels' : 'Ctrl-C stops waiting');
-  // These entries omit results and errors, which may be large.
+  // A summary of each ended job, at its index in `jobs`. It omits the result and the error, which may be large.
   const ends: (JobEnd | undefined)[] = [];
   const tally = { done: 0, failed: 0, cancelled: 0 };
   const tallyText = (): string =>

@@ -24,7 +24,7 @@ export interface JobEnd {
   readonly id: string;
   /** The job's line number in the file of `--jsonl` or `--batch`. */
   readonly line?: number | undefined;
-  /** The text of the job's line in the file of `--batch`, if the job is a task's. */
+  /** The text of the job's line in the file of `--batch`. It is set for jobs of a task, but not for queued commands. */
   readonly lineText?: string | undefined;
   /** The name by which a failed job is reported on standard error. The JSON record does not include it. */
   readonly what?: string | undefined;

@@ -1,6 +1,6 @@
 /**
- * Keeps outcomes until they are printed: a few in memory, the others in a temporary file without a name. The broker could
- * not be asked for them again, because it may have removed them or stopped by then.
+ * Keeps job outcomes until they are printed: up to `MEMORY_BYTES` in memory, and the rest in an unlinked temporary
+ * file. Fetching them again later is not an option, because the broker may have removed the jobs or stopped by then.
  */
 import { randomUUID } from 'node:crypto';
 import { closeSync, openSync, readSync, unlinkSync, writeSync } from 'node:fs';

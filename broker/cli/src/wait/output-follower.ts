@@ -35,8 +35,8 @@ export interface OutputJob {
   readonly id: string;
   readonly task: string;
   /**
-   * The number of an attempt. The output begins with the job's last run, unless that run belongs to an earlier attempt.
-   * If `attempt` is undefined, the output begins with the job's first run.
+   * The earliest attempt whose output is wanted. The output begins with the job's latest run, or with its next run if
+   * the latest belongs to an earlier attempt. If `attempt` is undefined, the output begins with the job's first run.
    */
   readonly attempt?: number | undefined;
   /** A removal of output before this time (Unix ms) is not reported as a gap. */
@@ -195,8 +195,8 @@ export class OutputFollower {
     this.line.end();
     if (stream === 'stderr' || process.stdout.isTTY) this.#isInLine = bytes.at(-1) !== LINE_FEED;
     const error = await new Promise((resolve) => process[stream].write(bytes, resolve));
-    // Exit if a pipe that both streams share is closed, as in `2>&1 | head`. After a failed write to standard output,
-    // the error listener in terminal/standard-output.ts ends the process.
+    // Exit if a write to standard error fails and both streams share a pipe, as in `2>&1 | head`, because the reader
+    // has gone. A failed write to standard output is handled by the error listener in terminal/standard-output.ts.
     if (error && stream === 'stderr' && fstatSync(1).ino === fstatSync(2).ino) process.exit(ExitCode.done);
     // Yield to the event loop, because writes to a file are synchronous and would starve signals and timers.
     await nextRound();

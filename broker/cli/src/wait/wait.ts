@@ -107,7 +107,8 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
       for (const id of awaited.ids) seen.add(id);
       if (!isOpen || awaited.ends !== undefined) break;
       const recent = { ...filter, since: startedAt };
-      // Search by state too, because a retried job keeps its old submission time, and a search by time would miss it.
+      // Also search for unfinished jobs of any age, and for jobs that have ended during the wait. A retried job keeps
+      // its old submission time, so the search by `recent` alone would miss it.
       const retried = skipsEnded ? [unfinished, { ...recent, states: FINISHED }] : [];
       awaited = await interruptibly(search(recent, ...retried), interrupt);
     }

@@ -18,7 +18,10 @@ import { planExecutors } from './executor-plan.js';
 export type { PartPlan } from '../../config/part.js';
 
 const STOP_WITHIN_MS = 15_000;
-/** Added to the bridge's drain limit, so that the bridge ends its drain itself. */
+/**
+ * How long `up` waits beyond the bridge's drain limit before it kills the bridge, so that the bridge can end its drain
+ * itself.
+ */
 const DRAIN_MARGIN_MS = 10_000;
 
 /** Plans all components, in the order in which they are started. */
@@ -81,8 +84,8 @@ export function planParts(config: UpConfig, logLevel: string, env: NodeJS.Proces
 }
 
 /**
- * Returns a watch's flags. A key that chooses files or identifies the watch also belongs in
- * watch/configured-watches.ts.
+ * Returns the arguments of `reelhost watch` for a `[[watch]]` table. If you add a key that selects files or identifies
+ * the watch, also pass it on in watch/configured-watches.ts, which reads the tables for `--mark-done`.
  */
 function watchWords(watch: WatchConfig): string[] {
   return [

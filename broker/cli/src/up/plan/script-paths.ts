@@ -1,6 +1,7 @@
 /**
- * Finds an executor's script in its command: the file that its interpreter runs, or else its program. An argument of
- * the script is never the answer, because the executor may write that file. This module reads no files.
+ * Finds an executor's script in its command, so that reelhost can warn if the script is edited while the executor runs.
+ * The script is the file that the interpreter runs, or else the program. The script's own arguments never count,
+ * because they may name files that the executor writes. This module reads no files.
  */
 import { basename, delimiter, resolve } from 'node:path';
 import { isContainerClient } from '@reelhost/daemon/internal';
@@ -17,7 +18,10 @@ const SOURCE_FILE = /\.(?:py|[cm]?[jt]s|sh|rb|pl|php|lua|go|jar|exs|jl|R)$/;
 const NO_SCRIPT_OPTION = /^(?:-[a-z]?c|-e|--eval|--watch|--watch-path|--hot)(?:=|$)/;
 const OPTION_WITH_VALUE = /^(?:-[rWX]|--require|--import|--loader)$/;
 const OPTION_WITHOUT_VALUE = /^(?:-[BOeux]+|--|--[^=]+=.*)$/;
-/** Matches system programs, because an update of a launcher such as `nice` is not an edit of the executor. */
+/**
+ * Matches system programs. They never count as the script, because an update of a launcher such as `nice` is not an
+ * edit of the executor.
+ */
 const SYSTEM_PROGRAM = /^\/(?:usr\/|snap\/)?s?bin\//;
 
 /** The absolute paths at which the script may be, in search order. Empty if the command names no script. */
@@ -54,7 +58,8 @@ function interpretedFiles([interpreter = '', ...args]: readonly string[]): strin
     const mayBeOptionValue = previous.startsWith('-') && !OPTION_WITHOUT_VALUE.test(previous);
     if (SOURCE_FILE.test(word)) return [word];
     if (!mayBeOptionValue) return mayBePastScript ? [] : [word];
-    // If the option takes no value, as in `uv run --frozen worker state.db`, the next words are the script's arguments.
+    // `word` is either the previous option's value or the script, as in `uv run --frozen worker state.db`. A later word
+    // may thus be the script's argument, so accept it as the script only if it has a source file's suffix.
     mayBePastScript = true;
   }
   return [];

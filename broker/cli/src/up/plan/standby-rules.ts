@@ -4,7 +4,10 @@ import type { UpConfig } from '../../config/config.js';
 import { IDLE_STOP_SEC } from '../../config/local-host-config.js';
 import type { PartPlan } from '../../config/part.js';
 
-/** Returns the executor's standby rules for the broker's policy. Without `idle_stop_ms` it keeps running. */
+/**
+ * Returns the executor's standby rules for the broker's policy. If they have no `idle_stop_ms`, the executor never goes
+ * on standby.
+ */
 export function standbyRules(
   { idle_stop_sec: ownSec, broker, bridge, bencher }: UpConfig,
   { isOurs, staysReady, resident }: Pick<PartPlan, 'isOurs' | 'resident' | 'staysReady'>,
