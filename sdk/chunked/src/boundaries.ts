@@ -33,8 +33,8 @@ export interface Part {
 }
 
 /**
- * The number of packets added after the last one that a chunk needs, because a decoder may delay its output by this
- * many frames.
+ * The number of extra packets at the end of a chunk's `Part`, because a decoder may read this many further packets
+ * before it outputs a frame.
  */
 const TAIL_PACKETS = 16;
 
@@ -57,7 +57,7 @@ export class Timeline {
   /** The packet index of each keyframe. */
   readonly #keys: Int32Array;
 
-  /** @throws NotChunkable unless the timestamps identify the frames */
+  /** @throws NotChunkable if timestamps are missing, repeat or jump back */
   constructor(readonly packets: Packets) {
     this.frames = packets.frames();
     if (this.frames.some(Number.isNaN)) throw new NotChunkable('some frames of the input have no timestamp');
@@ -76,7 +76,7 @@ export class Timeline {
     this.#keys = keys.subarray(0, count);
   }
 
-  /** The timestamp of a frame, or of the nearest one that exists. */
+  /** Returns the timestamp of the frame at `index`. An index out of range is clamped to the first or last frame. */
   readonly frame = (index: number): number => this.frames[Math.max(0, Math.min(index, this.frames.length - 1))] ?? 0;
 
   readonly #keyPts = (key: number): number => this.packets.pts.at(this.#keys[key] ?? -1);
@@ -112,8 +112,8 @@ export class Timeline {
   }
 
   /**
-   * Returns the packets of the first frame in `starts` whose decoding begins at a keyframe other than the stream's
-   * first. Undefined if there is no such frame.
+   * Finds the first chunk that starts decoding at a keyframe in the middle of the stream, and returns the packets
+   * needed for its first frame. Returns undefined if all chunks decode from the stream's first keyframe.
    */
   firstCut(starts: readonly number[]): Part | undefined {
     const pts = starts.map(this.frame).find((each) => this.#keyAtOrBefore(each) > 0);

@@ -1,4 +1,7 @@
-/** Reads an ffmpeg command line. Only listed options can be chunked, so an unknown one is never misread. */
+/**
+ * Parses an ffmpeg command line. A command with an option that is not listed here is not chunked, so an unknown option
+ * is never misread.
+ */
 import { NotChunkable } from './not-chunkable.js';
 
 export type Container = 'mp4' | 'mov' | 'mkv' | 'webm';
@@ -83,8 +86,8 @@ export function readCommand(argv: readonly string[]): Command {
       options.push({ name, specifier, value });
     } else throw new NotChunkable(`the option ${word} cannot be applied to chunks`);
   }
-  // ffmpeg releases differ in whether a `rotate` tag rotates an encoded video. It does rotate a copied video, and the
-  // join copies, so the result could differ from that of one pass.
+  // Refuse a `rotate` tag, because the result could differ from an unchunked encode. The join copies the video, and
+  // ffmpeg applies the tag to a copied video, but only some releases apply it to an encoded one.
   const turn = options.find(({ name, value }) => name === 'metadata' && /^rotate=(?!0?$)/i.test(value));
   if (turn !== undefined) throw new NotChunkable(`-metadata ${turn.value} cannot be applied to chunks`);
   const [input, output] = [onlyFile(inputs, 'input'), onlyFile(outputs, 'output')];

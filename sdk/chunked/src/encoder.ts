@@ -60,8 +60,8 @@ export function fixedGopOf(options: Options, encoder: string): number {
 
 /** Adds the parameters that make the codec headers of all chunks equal. */
 export function withEqualHeaders(options: Options, encoder: string, frameRate: string): Options {
-  // Fix the frame rate, because each part of a variable-rate video would suggest a different one. Omit x265's info
-  // text, because it names the host's CPU and threads.
+  // Set the frame rate explicitly, because the encoder would otherwise derive a different one for each chunk of a
+  // variable-rate video. Omit x265's info text, because it names the host's CPU and threads.
   const added = { libx264: `fps=${frameRate}`, libx265: `fps=${frameRate}:info=0` }[encoder];
   if (added === undefined) return { ...options, c: encoder };
   const name = `${encoder.slice('lib'.length)}-params`;

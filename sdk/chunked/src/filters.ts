@@ -23,9 +23,9 @@ const WINDOWED = ['tmix', 'atadenoise', 'deflicker'];
 /** The largest default window of the `WINDOWED` filters, in frames. */
 const DEFAULT_WINDOW = 9;
 /**
- * The filters that are chunked only in a preset, with the number of frames that each must see around a chunk. A user's
- * own `idet` is not chunked, because that filter decides by the last four frames, and in a chunk it may classify a
- * frame differently if all the frames around it are ambiguous.
+ * The filters that allow chunks only if a preset added them, with the number of frames that each must see around a
+ * chunk. `idet` in a user's command rules out chunks: it classifies a frame by the last four frames, so its result in a
+ * chunk may differ if all the nearby frames are ambiguous.
  */
 const OF_PRESETS = new Map(Object.entries({ idet: 12, fps: 2, tpad: 0, trim: 0 }));
 /**
@@ -97,7 +97,7 @@ export function fieldOrderAfter(filters: readonly string[], order: string | unde
 }
 
 function hasState(name: string, args: string): boolean {
-  // A lookup table is computed once, before the first frame.
+  // The `lut` filters have no state, because they compute their table once. Only `enable` is evaluated per frame.
   if (name.startsWith('lut') && !args.includes('enable')) return false;
   if (name === 'fade') {
     const [first = '', ...rest] = args.split(':');

@@ -1,4 +1,7 @@
-/** Lists the packets of a video stream without decoding it. Ten hours have millions, so they are kept in typed arrays. */
+/**
+ * Lists the packets of a video stream without decoding it. They are kept in typed arrays, because ten hours of video
+ * have millions of packets.
+ */
 import { failureReason, fileArgument, numberOf } from '@reelhost/media';
 import { NotChunkable } from './not-chunkable.js';
 
@@ -76,7 +79,10 @@ export class Packets {
     }
   }
 
-  /** The sorted timestamps of what a player shows: nothing before the first keyframe or hidden by an edit list. */
+  /**
+   * Returns the sorted timestamps of the frames that a player shows. It omits frames before the first keyframe, frames
+   * that an edit list hides, and the fields that `hideSecondFields` has excluded.
+   */
   frames(): Float64Array {
     const frames = new Float64Array(this.length);
     const { firstKey } = this;

@@ -15,8 +15,8 @@ export const MIN_CHUNK_SEC = 1;
 export const DEFAULT_CHUNK_SEC = 60;
 export const PRESET_CHUNKS_FROM_SEC = 600;
 /**
- * The limit on how much all chunks together decode, as a multiple of the input's length. With rare keyframes, each
- * chunk starts decoding long before its first frame.
+ * The most video that all chunks together may decode, as a multiple of the input's length. If keyframes are rare, each
+ * chunk starts decoding long before its first frame, so the same frames are decoded many times.
  */
 const MAX_DECODED = 8;
 /** The longest gap between timestamps that ffmpeg keeps in MPEG-TS and similar formats (`-dts_delta_threshold`). */
@@ -160,7 +160,10 @@ function refuseRetiming(timing: Readonly<Record<string, string | undefined>>): v
   }
 }
 
-/** Rejects an input with data that chunk files would lose. A preset drops Dolby Vision anyway, with a notice. */
+/**
+ * Rules out chunks if the input has data that chunk files would lose. Dolby Vision is allowed with a preset, because a
+ * preset drops it in an unchunked encode too, with a notice.
+ */
 function refuseSideData(stream: Stream, encoder: string, isPreset: boolean, formats: string): void {
   const types = (stream.side_data_list ?? []).map((data) => data['side_data_type']).join();
   if (!isPreset && types.includes('DOVI')) throw new NotChunkable('the input has Dolby Vision');

@@ -6,8 +6,9 @@ const KEEPS_FRAMES = /(?<=^|,)fps=(\d+\/\d+)(?::round=\w+)?(?=,|$)/;
 const OVERLOAD_PROTECTION = /:rematrix_maxval=[\d.]+|,alimiter=[^,]+/g;
 
 /**
- * Replaces a preset's options for a constant-rate input with those for a variable-rate input. A preset estimates the
- * rate from the first frames only, whereas the chunk planner sees every frame and decides for itself.
+ * Rewrites the options that a preset chose for a constant-rate input into those for a variable-rate input, which
+ * convert it to a constant rate. A preset judges the rate by the first frames only. `planChunks` sees every frame, and
+ * drops the `fps` filter again if it is not needed.
  */
 export function withFilledGrid(options: readonly Option[]): readonly Option[] {
   const filter = options.find(({ name, value }) => name === 'filter' && KEEPS_FRAMES.test(value));

@@ -1,6 +1,6 @@
 /**
- * Groups a video's verified chunks by codec header. Builds of an encoder write different headers, and only chunks with
- * equal headers can be joined.
+ * Groups a video's verified chunks by codec header, because only chunks with equal headers can be joined. Different
+ * builds of an encoder write different headers.
  */
 import { NotChunkable } from './not-chunkable.js';
 import type { EncodedChunk } from './steps.js';

@@ -7,7 +7,10 @@ export type VideoStream = Stream & { readonly time_base: string; readonly chroma
 
 export interface Fields {
   readonly order: 'tff' | 'bff';
-  /** The length of a frame in ticks, if a packet may hold a single field. */
+  /**
+   * The length of a frame in ticks, by which packets that hold only a second field are recognised. Undefined if fewer
+   * than two frames were decoded, as is usual for codecs other than H.264.
+   */
   readonly frameTicks: number | undefined;
 }
 

@@ -126,7 +126,8 @@ class Schedule<Finished extends FinishedChunk> {
     const { header, avoid, freeSlots } = await this.#target();
     const done = this.#results.with(header);
     for (const { chunk, stop, host, avoided } of this.#live) {
-      // Stop an attempt that avoids hosts which are allowed again, because the hosts that could take it may have left.
+      // If a host that this attempt avoids is allowed again, stop the attempt so that it is resubmitted. The hosts that
+      // it was restricted to may all have left.
       const isStranded = avoided.some((other) => !avoid.includes(other));
       if (done.has(chunk.index) || isStranded || avoid.includes(host ?? '')) stop.abort();
     }

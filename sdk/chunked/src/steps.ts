@@ -1,4 +1,4 @@
-/** Builds the ffmpeg commands of a plan: cut a part, encode a chunk, encode the audio, join. */
+/** Builds the ffmpeg commands that copy out a chunk's input packets, encode a chunk, encode the audio, and join. */
 import { fileArgument, frameSyncOption, LOGGING, numberOf } from '@reelhost/media';
 import type { Chunk } from './boundaries.js';
 import { chunkDurationSec, elapsedSec, onGrid, videoStartSec } from './clock.js';
@@ -15,7 +15,10 @@ export interface StepFiles {
 export interface EncodeFiles extends StepFiles {
   /** The word after "ffmpeg version" on the host that encodes. */
   readonly version: string;
-  /** What `verifyPart` returned, if `input` is the chunk's part and not the whole video. */
+  /**
+   * How far the timestamps in `input` are shifted from the original's, as returned by `verifyPart`. Set only if `input`
+   * is the file written by {@link cutArgv}, not the whole video.
+   */
   readonly partShiftSec?: number | undefined;
 }
 
@@ -26,7 +29,10 @@ export interface JoinFiles extends StepFiles {
   readonly audio: string;
 }
 
-/** The minimum timescale of a chunk's track. A coarser one would round the video's offset audibly. */
+/**
+ * The minimum number of ticks per second in a chunk's video track. The join rounds the video's start time to a whole
+ * tick, so longer ticks would put it noticeably out of sync with the audio.
+ */
 const MIN_TIMESCALE = 10_000;
 /**
  * The offset added to the timestamps of intermediate audio in Matroska, because that container would shift audio that
@@ -49,7 +55,7 @@ function seek({ timeBase, startSec }: ChunkPlan, pts: number | null): string[] {
 
 /**
  * Returns the input options that shift the timestamps so that `time` becomes zero. MPEG streams are shifted by 2 µs
- * more, because ffmpeg 5 replaces an offset that equals the stream's start time exactly.
+ * more, because ffmpeg 5 substitutes its own offset if the given one cancels the stream's start time exactly.
  */
 function zeroAt({ demuxer }: ChunkPlan, time: number): string[] {
   return ['-itsoffset', seconds(-time - (demuxer.startsWith('mpeg') ? 2e-6 : 0))];
@@ -58,8 +64,8 @@ function zeroAt({ demuxer }: ChunkPlan, time: number): string[] {
 /** Copies the packets that a chunk needs into a file with `plan.partExtension`, for another host. */
 export function cutArgv(plan: ChunkPlan, { index, part }: Chunk, { input, output }: StepFiles): string[] {
   const timescale = `-video_track_timescale ${plan.timeBase.split('/')[1]} -use_editlist 0`;
-  // Shift negative timestamps above zero, because the output's `-ss` cannot be negative. They occur before the point
-  // where a stream's timestamps wrap around.
+  // Shift negative timestamps above zero, because the output's `-ss` cannot be negative. If a stream's timestamps wrap
+  // around, ffmpeg reports those before the wrap as negative.
   const liftSec = Math.max(0, Math.ceil(1 - (plan.chunks[0]?.part.pts ?? 0) * numberOf(plan.timeBase)));
   return [
     ...[
@@ -84,7 +90,10 @@ export function cutArgv(plan: ChunkPlan, { index, part }: Chunk, { input, output
   ];
 }
 
-/** Encodes one chunk into a file with `plan.chunkExtension`. Filters see the time of the whole video. */
+/**
+ * Returns the command that encodes one chunk into a file with `plan.chunkExtension`. The filters see timestamps that
+ * count from the start of the whole video, not of the chunk.
+ */
 export function encodeArgv(
   plan: ChunkPlan,
   chunk: Chunk,
@@ -153,7 +162,10 @@ export function audioArgv(plan: ChunkPlan, { input, output }: StepFiles): string
   ];
 }
 
-/** An encoded chunk: its plain file name beside the list, and what `verifyChunk` returned. */
+/**
+ * An encoded chunk. `file` is its name in the folder of the concat list. `header` is its codec header, as returned by
+ * `verifyChunk`.
+ */
 export interface EncodedChunk {
   readonly file: string;
   readonly header: string;
@@ -176,8 +188,9 @@ export function concatList(plan: ChunkPlan, encoded: readonly EncodedChunk[]): s
 }
 
 /**
- * Writes the output. Subtitles, copied audio, attachments, chapters and tags come from the input, as in one pass. The
- * video is copied from the chunks, so it gets no `encoder` tag.
+ * Returns the command that joins the chunks and the encoded audio into the output. Subtitles, copied audio,
+ * attachments, chapters and tags come from the input, as in an unchunked encode. The video is copied from the chunks,
+ * so it gets no `encoder` tag.
  */
 export function joinArgv(plan: ChunkPlan, { input, list, audio, output }: JoinFiles): string[] {
   const { tracks, muxerOptions } = plan;

@@ -14,8 +14,8 @@ export interface Track {
   readonly options: Options;
   readonly disposition: string;
   /**
-   * Whether the input stream has a rotation. ffmpeg 4 also copies it into a tag of the output, which is wrong once the
-   * frames have been turned upright.
+   * Whether the input stream has a rotation. The join then clears the output's `rotate` tag: ffmpeg 4 would copy it
+   * from the input, although the encoded frames are already upright.
    */
   readonly isRotated: boolean;
 }
@@ -90,7 +90,10 @@ export function selectTracks(command: Command, streams: readonly Stream[]): Trac
   });
 }
 
-/** Unless the command sets any disposition, ffmpeg makes the first of several streams of a type the default. */
+/**
+ * Returns the `-disposition` value for an output stream. Like ffmpeg, it makes the first of several streams of a type
+ * the default, unless one of them is already the default or the command sets any disposition.
+ */
 function dispositionOf(stream: Stream, others: readonly Stream[], typed = ''): string {
   if (/^\w/.test(typed)) return typed;
   const alike = others.filter(({ codec_type }) => codec_type === stream.codec_type);

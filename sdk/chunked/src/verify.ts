@@ -11,8 +11,8 @@ const CHUNK_TOLERANCE_SEC = 0.000_05;
 const OUTPUT_TOLERANCE_SEC = 0.001_001;
 
 /**
- * Reads the end of the input again. ffprobe silently treats a read error as the end of the file, and a plan made from
- * such a packet list would omit the rest of the video.
+ * Reads the end of the input again, and checks that no frames follow the plan's last one. ffprobe silently treats a
+ * read error as the end of the file, and a plan made from such a packet list would omit the rest of the video.
  * @throws NotChunkable
  */
 export async function verifyPlannedEnd(plan: ChunkPlan, input: string, ffprobe: StreamingFfprobe): Promise<void> {

@@ -10,7 +10,7 @@ import type { Row, Statement } from './database.js';
 interface Prepared {
   readonly name: string;
   readonly text: string;
-  /** The names of `$1`, `$2` and so on. */
+  /** The parameter names that `$1`, `$2` and so on stand for. */
   readonly members: readonly string[];
 }
 

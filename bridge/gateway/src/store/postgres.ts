@@ -47,11 +47,13 @@ const PASSING = new RegExp(`^(?:08|53|57|58|25P03|25006|0A000|${NEXT_TURN})`);
  */
 const OUTDATED = /^(?:25006|0A000)$/;
 const GETS_NEXT_TURN = new RegExp(`^(?:${NEXT_TURN})$`);
-/** Errors of one statement. The connection still works, and nothing was written. */
+/**
+ * The transient SQLSTATEs that fail one transaction but not the connection. Nothing was written, so a retry is safe.
+ */
 const OF_ONE = new RegExp(`^(?:57014|${NEXT_TURN})$`);
 /**
- * Matches the statements that build tables and indexes. They are exempt from the usual time limit, because in a large
- * database they would exceed it at every start.
+ * Matches the statements that build tables and indexes. They are exempt from the usual time limit, because a migration
+ * of a large database would exceed it, and so fail again at every start.
  */
 const BUILDS = /^(?:CREATE|ALTER) /;
 const BUILT_WITHIN_MS = 24 * 3600 * 1_000;
@@ -66,7 +68,7 @@ const PROBE_WRITE: Statement = ['UPDATE schema_versions SET made_at = made_at WH
 const NOT_PERMITTED = '42501';
 const READS = /^\s*(?:SELECT|WITH RECURSIVE)\b(?!.*\bFOR UPDATE\b)/s;
 
-/** A transaction that waits for its turn. */
+/** A transaction that is queued for the writing connection. */
 interface Waiting {
   readonly statements: readonly Statement[];
   readonly resolve: (rows: Row[][]) => void;
@@ -92,7 +94,7 @@ export function classify(cause: unknown): unknown {
   return new DatabaseAway(`PostgreSQL: ${message || code}${state === undefined ? '' : ` (${state})`}`, { cause });
 }
 
-/** Connects at the first statement. `url` is a PostgreSQL address and may hold a password. */
+/** Opens a PostgreSQL database, but connects only when the first statement runs. `url` may contain a password. */
 export function openPostgres(url: string, schema?: string): Database {
   const isRead = new Map<string, boolean>();
   const sockets = new WeakMap<PreparedClient, Socket>();

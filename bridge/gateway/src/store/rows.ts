@@ -24,7 +24,7 @@ export interface NewJob {
   readonly timeoutSec: number;
   readonly idleTimeoutSec: number;
   readonly maxOutputBytes: number;
-  /** 1 for a job without a session, which is tried again after a lost lease. */
+  /** 1 for a one-shot job, otherwise 0. A one-shot job has no session, and is retried if its lease expires. */
   readonly isOneShot: number;
   readonly maxAttempts: number;
   readonly createdAt: number;
@@ -41,8 +41,8 @@ export interface NewJob {
 }
 
 /**
- * The value of `abandonAfterSec` that cancels a job without keepalives only if other work waits. Older replicas read it
- * as "never".
+ * A special value of `abandonAfterSec`: a job whose keepalives have stopped is cancelled only if other work is waiting.
+ * Replicas of older releases never cancel such a job.
  */
 export const ONLY_FOR_WAITING_WORK = 0;
 
@@ -124,12 +124,12 @@ export function laneFromRow<T extends Lane>({ needs, ...row }: Row): T {
 }
 
 /**
- * The column that {@link withTask} reads. It takes `requires.ops` from the lane, because the job's `requires` may be
- * large.
+ * The SQL for the `needs` column, in which {@link withTask} finds a job's task. It reads the required ops from the
+ * job's lane (the group of jobs with equal requirements), because the job's own `requires` may be large.
  */
 export const LANE_NEEDS = '(SELECT needs FROM lanes WHERE lanes.id = lane) AS needs';
 
-/** A job's row with the name of its task in place of {@link LANE_NEEDS}. */
+/** Converts a job's row like {@link fromRow}, and replaces its {@link LANE_NEEDS} column with the task's name. */
 export function withTask<T>({ needs, ...row }: Row): T {
   return fromRow({ ...row, task: typeof needs === 'string' ? taskOf({ needs: JSON.parse(needs) }) : null });
 }
@@ -138,8 +138,8 @@ export function withTask<T>({ needs, ...row }: Row): T {
 export const HELD = "('Assigned', 'Running')";
 
 /**
- * The fencing condition for writes about a held job: the epoch, gateway and connection must match, and the lease must
- * be valid. A stalled replica, or a runner's earlier connection, therefore changes nothing.
+ * The SQL condition that fences writes to an assigned job: the epoch, gateway and connection must match, and the lease
+ * must be valid. A stalled replica, or a runner's earlier connection, therefore changes nothing.
  */
 export const GUARD =
   'id = :job AND lease_epoch = :epoch AND gateway_instance = :instance AND link = :link AND lease_expires_at > :now';
@@ -165,7 +165,7 @@ export function moveText(event: JobEvent, where: string, set = ''): string {
   const states = from.map((state) => `'${state}'`).join(', ');
   // Add the condition of a partial index, because SQLite uses that index only if the statement repeats it exactly.
   const index = from.includes('Queued') ? 'finished_at IS NULL' : `state IN ${HELD}`;
-  // An unfinished job has a failure only if its engine client reported one. Such a job ends as Failed.
+  // End a cancelled job as Failed if it already has a failure, which its engine client reported or the gateway found.
   const state = to === 'Cancelled' ? "CASE WHEN failure IS NULL THEN 'Cancelled' ELSE 'Failed' END" : `'${to}'`;
   return `UPDATE runner_jobs SET state = ${state}, answer_by = NULL${more}${set}
     WHERE ${index} AND state IN (${states}) AND ${where}

@@ -1,6 +1,7 @@
 /**
- * Stores senders. A row begins as an invitation, and gets the hash of a token when the sender joins. These invitations
- * are stored apart from those of runners, so that a replica of 0.6.0 cannot pair a runner with one.
+ * Stores senders. A row begins as an invitation, and gets the hash of a token when the sender joins. Runners'
+ * invitations are in another table, so that a replica that still runs 0.6.0 cannot mistake a sender's invitation for a
+ * runner's.
  */
 import type { Database } from './database.js';
 import { fromRow, HELD } from './rows.js';
@@ -43,7 +44,7 @@ export class SenderTable {
     return added.length > 0;
   }
 
-  /** Returns the sender of an invitation, even a used one. */
+  /** Returns the sender that was invited with this code, even if the invitation has been used. */
   async invitedBy(codeHash: string): Promise<StoredSender | undefined> {
     const [rows] = await this.database.run([
       `SELECT ${COLUMNS} FROM senders WHERE code_hash = :codeHash`,

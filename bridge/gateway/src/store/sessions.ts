@@ -20,7 +20,8 @@ export interface Route {
 }
 
 /**
- * `mine`: the op may run. `busy`: another op is running. `gone`: the session is closed, or this connection has lost it.
+ * The result of `beginOp`. `mine`: the op may run. `busy`: another op is running. `gone`: the session is closed, or its
+ * job is no longer assigned to this connection.
  */
 export type OpStart =
   | { readonly kind: 'mine' }
@@ -77,7 +78,7 @@ export class SessionTable {
     return rows?.[0] !== undefined;
   }
 
-  /** Closes a session after its `close` op has succeeded. The runner's `complete` is due at `completeDueAt`. */
+  /** Closes a session after its `close` op has succeeded. The runner must then send `complete` by `completeDueAt`. */
   async close(hold: Hold, sessionId: string, now: number, completeDueAt: number): Promise<void> {
     const values = { ...this.#guard(hold, now), session: sessionId, due: completeDueAt };
     await this.database.run(

@@ -1,7 +1,7 @@
 /**
  * Implements `Database` for SQLite. Several gateways on one computer may share the file, and write in turns. A commit
- * is flushed before it is confirmed, unless it is marked `unflushed`. The driver is synchronous, so its promises
- * resolve before any timer or socket event runs.
+ * is flushed before `run` resolves, unless all its statements are marked `unflushed`. better-sqlite3 is synchronous, so
+ * the promises here resolve before any timer or socket event runs.
  */
 import { chmodSync } from 'node:fs';
 import { setSqliteFlush } from '@reelhost/daemon/platform';

@@ -52,7 +52,8 @@ export class Store {
   }
 
   /**
-   * Creates or migrates the tables. `instance` must be new at each start, unless the gateway runs alone.
+   * Creates or migrates the tables, and returns the store. `instance` names this gateway process. If several gateways
+   * share the database, each needs a new name at every start.
    * @throws {DatabaseAway} or another error if the database cannot be used
    */
   static async open(database: Database, instance: string, slotsPerOrg: number, now: number): Promise<Store> {

@@ -22,7 +22,7 @@ class NoSpace extends Error {
 export async function expectSpace(folder: string, bytes: number): Promise<void> {
   const { bavail, bsize, frsize, blocks }: StatsFs & { frsize?: number } = await statfs(folder);
   const freeBytes = bavail * (frsize || bsize);
-  // Some network file systems report no size.
+  // Skip the check if the disk reports a size of 0, as some network file systems do.
   if (blocks === 0 || freeBytes > bytes) return;
   const [needed, free] = [Math.ceil(bytes / MIB) || 1, Math.floor(freeBytes / MIB)];
   throw new NoSpace(`${folder} needs at least ${needed} MiB of free space and has ${free} MiB`);

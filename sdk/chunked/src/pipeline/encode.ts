@@ -39,7 +39,7 @@ export interface EncodeRunner<Result> extends Programs {
   open(): Promise<Pick<PipelineOrder, 'workDir' | 'output' | 'alsoReads' | 'reclaimableBytes'>>;
   /** Creates the runner that encodes this plan's chunks. @throws NotChunkable */
   chunks(plan: ChunkPlan, source: ChunkSource): PipelineRunner;
-  /** Takes over the verified output. */
+  /** Receives the joined and verified output file, and returns the encode's result. */
   joined(joined: Joined): Promise<Result>;
   /** Discards any chunks and encodes in one pass. `fallback` is given if chunks were wanted but are not possible. */
   unchunked(fallback?: Fallback): Promise<Result>;
@@ -71,8 +71,8 @@ const MAX_CHUNKS = 10_000;
 
 /**
  * Runs an encode, in chunks if they are wanted and possible.
- * @throws MediaError if a preset rejects the input, the errors of `encodeInChunks` except NotChunkable, and the
- * runner's
+ * @throws MediaError if a preset rejects the input. Errors of `encodeInChunks` (except NotChunkable) and of `runner`
+ * are passed on.
  */
 export async function encodeOn<Result>(runner: EncodeRunner<Result>, order: EncodeOrder): Promise<Result> {
   let choice: Choice | undefined;
@@ -88,7 +88,10 @@ export async function encodeOn<Result>(runner: EncodeRunner<Result>, order: Enco
   return await (joined === undefined ? runner.unchunked() : runner.joined(joined));
 }
 
-/** Returns a chunk's length, or undefined for no chunks. By default, only a preset's long video is chunked. */
+/**
+ * Returns the chunk length in seconds, or undefined for an unchunked encode. If `wanted` is undefined, an encode is
+ * chunked only if it uses a preset and its video is longer than {@link PRESET_CHUNKS_FROM_SEC}.
+ */
 export function chunkSecFor(wanted: EncodeOrder['chunkSec'], preset?: Pick<Plan, 'expected'>): number | undefined {
   if (wanted !== undefined) return wanted === 'off' ? undefined : wanted;
   const { durationSec = 0, streams = [] } = preset?.expected ?? {};
@@ -129,8 +132,8 @@ async function choose(programs: Programs, order: EncodeOrder): Promise<Choice | 
 }
 
 /**
- * Returns a preset's default chunk length. If a short input cannot be planned here, it gets no chunks and no error,
- * because the host that encodes it may have a newer ffmpeg.
+ * Returns a preset's default chunk length, or undefined for an unchunked encode. If the preset rejects an input that is
+ * too short for chunks anyway, the error is ignored, because the host that encodes it may have a newer ffmpeg.
  */
 function defaultChunkSec(request: PlanRequest): number | undefined {
   try {

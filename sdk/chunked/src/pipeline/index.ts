@@ -1,4 +1,7 @@
-/** Runs a chunked encode that can resume from a folder: plan, chunks and audio, join. The caller runs the programs. */
+/**
+ * Runs a chunked encode: it plans the chunks, encodes them and the audio, and joins the results. An interrupted encode
+ * resumes from its work folder. The caller supplies the functions that run ffmpeg and ffprobe.
+ */
 import { rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { failureReason, type Notice } from '@reelhost/media';
@@ -19,7 +22,7 @@ export { expectSuccess, type LoggedChunk, type StepEnd };
 export interface PipelineRunner extends ChunkRunner<LoggedChunk> {
   /** Finds and verifies chunks that an earlier run finished but could not record. */
   recover?(recorded: readonly LoggedChunk[]): Promise<LoggedChunk[]>;
-  /** Cleans up after the last attempt. */
+  /** Cleans up once all attempts to encode chunks have ended, whether or not they succeeded. */
   close?(): Promise<void>;
 }
 
@@ -37,7 +40,10 @@ export interface PipelineOrder extends ChunkRequest {
   step(kind: 'audio' | 'join', argv: readonly string[], signal: AbortSignal): Promise<StepEnd>;
   /** Creates the runner of the chunks. `stamp` is a fingerprint that changes with the command and the input. */
   runner(plan: ChunkPlan, stamp: string): PipelineRunner;
-  /** Returns the bytes on a folder's disk that are freed on demand, such as those of a cache. */
+  /**
+   * Returns how many used bytes on the folder's disk can be freed on demand, such as those of a cache. They count as
+   * free space.
+   */
   reclaimableBytes?(folder: string, wantedBytes?: number): number | Promise<number>;
   /** Receives the log of each chunk and step, and may throw to reject it. */
   checkLog?(log: string): void;
@@ -61,8 +67,8 @@ export class InputChanged extends Error {
 /** The version of the work folder's format. Raise it when the stored plan or the records change their form. */
 const FORMAT = 2;
 /**
- * The maximum output rate (2 Mbit/s) that the check of free space before the encode assumes, because the real size is
- * unknown until the chunks exist. The check before the join uses their real size.
+ * The output rate (2 Mbit/s) from which the free space needed for the chunks is estimated, unless the input's rate is
+ * lower. The real size is known only once the chunks exist, and is checked before the join.
  */
 const ASSUMED_BYTES_PER_SEC = 250_000;
 /** How much of the end of a step's log is kept and recorded. The log is checked before it is cut. */
@@ -109,8 +115,8 @@ async function planIn(folder: WorkFolder, order: PipelineOrder, commandStamp: st
 }
 
 /**
- * Forces an unchunked encode if a log shows damage, because a decoder that starts midway may conceal the damage
- * differently.
+ * Forces an unchunked encode if there is a `finding`, a message about damaged input. A decoder that starts in the
+ * middle of the video may conceal the damage differently from one that reads all of it.
  * @throws NotChunkable
  */
 export function expectUndamaged(finding: string | undefined): void {

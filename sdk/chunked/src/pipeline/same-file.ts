@@ -6,8 +6,8 @@ import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 
 /**
- * Follows links, and returns false if either path is missing. `Clip.MP4` and `clip.mp4` count as two files only if
- * their folder lists both.
+ * Whether two paths name the same file, after following links. Returns false if either is missing. Names that differ
+ * only in case, such as `Clip.MP4` and `clip.mp4`, count as two files only if their folder lists both.
  */
 export function isSameFile(one: string, other: string): boolean {
   const [a, b] = [one, other].map((path) => statSync(path, { bigint: true, throwIfNoEntry: false }));

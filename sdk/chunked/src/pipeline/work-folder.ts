@@ -1,5 +1,6 @@
 /**
- * Records what an encode has finished, as JSON lines. A file is flushed before its line, and a torn line is ignored.
+ * Records what an encode has finished, as JSON lines. A chunk or audio file is flushed before the line that records it
+ * is written. A partly written line is ignored.
  */
 import { appendFile, mkdir, readFile, rm, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -15,7 +16,8 @@ export interface LoggedChunk extends FinishedChunk {
 interface Entry {
   readonly plan?: ChunkPlan;
   /**
-   * The fingerprint of the whole command, stored with a plan. Records before 0.5.0 use the folder's `stamp` instead.
+   * The fingerprint of the command with all its options, stored with a plan. Records before 0.5.0 lack it, so the
+   * folder's `stamp` is used instead.
    */
   readonly commandStamp?: string;
   readonly chunk?: LoggedChunk;

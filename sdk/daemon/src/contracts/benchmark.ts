@@ -21,7 +21,7 @@ export type BenchmarkArgs = {
   /** Shown by `reelhost jobs`. */
   readonly title?: string | undefined;
   readonly image: BenchmarkImage;
-  /** As in Docker: an entrypoint also drops the image's cmd. */
+  /** Replaces the image's entrypoint. As in Docker, the image's cmd is then ignored too. */
   readonly entrypoint?: readonly string[] | undefined;
   readonly cmd?: readonly string[] | undefined;
   readonly env?: Readonly<Record<string, string>> | undefined;
@@ -48,17 +48,17 @@ export type BenchmarkArgs = {
   readonly architecture?: string | undefined;
 };
 
-/** Text is UTF-8, with U+FFFD for invalid bytes. */
+/** The result of one iteration. Its texts are decoded as UTF-8, with U+FFFD for invalid bytes. */
 export type BenchmarkIteration = {
   readonly exitCode: number;
   readonly stdout: string;
   /** Ends with a `reelhost:` line for each missing file and each text with invalid bytes. */
   readonly stderr: string;
-  /** The middle of stdout was replaced by a marker, to fit the result. */
+  /** Whether the middle of stdout was replaced by a marker, to keep the result within its size limit. */
   readonly stdoutTruncated: boolean;
   /** From the start of the container to its exit. */
   readonly durationMs: number;
-  /** The requested files that exist, under the requested spelling. */
+  /** The requested files that exist. Each `path` is exactly as given in the arguments. */
   readonly files: readonly { readonly path: string; readonly bytes: number; readonly text?: string }[];
 };
 
