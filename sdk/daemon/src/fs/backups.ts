@@ -15,7 +15,7 @@ interface Listing {
 }
 
 const SUFFIX = /\.~([1-9]\d{0,14})~$/;
-/** The longest stem that leaves space for the suffix within the 255 bytes of a name. */
+/** The maximum length of a backup's name without its `.~N~` suffix, so that the whole name fits in 255 bytes. */
 export const MAX_BACKUP_STEM_BYTES = 246;
 const MAX_NAMES_SHOWN = 5;
 /** After these errors, a rename has changed nothing. */
@@ -42,7 +42,8 @@ export function backupStem(name: string): string {
 }
 
 /**
- * Makes a backup of each path. No byte is copied, so the caller must rename other files over the originals at once.
+ * Makes a numbered backup of each path, as a hard link or by a rename. No data is copied, so the caller must rename the
+ * new files over the originals right afterwards.
  * @param stems for each path, the start of its name that the user chose. The job's program has added the rest
  * @param hidesAll gives every backup a hidden name, because a user's glob pattern might otherwise match it
  * @returns the path of each backup @throws the error of the file system
@@ -91,14 +92,18 @@ async function listingOf(folder: string): Promise<Listing> {
   return { names: new Set(names), highest };
 }
 
-/** Gives an entry a second name, or moves it there if it can have no hard link. @returns false if the name is taken */
+/**
+ * Hard-links `from` to the backup path `to`, or renames it to `to` if the link fails, as it does for a folder.
+ * @returns false if `to` already exists
+ */
 export async function tryBackupName(from: string, to: string): Promise<boolean> {
   try {
     await fs.link(from, to);
     return true;
   } catch (error) {
     const isMoved = await moveIfFree(from, to);
-    // A share may have made the link and lost only its reply.
+    // After a disk error, throw instead of reporting `to` as taken: a network share may have created this very link and
+    // lost only its reply.
     if (!isMoved) throwIfDiskError(error);
     return isMoved;
   }
@@ -116,8 +121,9 @@ async function moveIfFree(from: string, to: string): Promise<boolean> {
   try {
     await fs.rename(from, to);
   } catch (error) {
-    // rclone refuses a rename over an empty folder, and some servers one over a file. After any other error, a share may
-    // have made the rename and lost only its reply. Then `to` is the only copy, though its cached size is still 0.
+    // Remove the empty entry and retry, because rclone refuses a rename over an empty folder, and some servers refuse
+    // one over a file. Remove a file only after one of the `REFUSALS`. After any other error, a share may have done the
+    // rename and lost only its reply, so `to` may be the only copy even though its cached size is still 0.
     if (isFolder) await fs.rmdir(to);
     else if (REFUSALS.includes((error as NodeJS.ErrnoException).code ?? '')) await fs.unlink(to);
     await fs.rename(from, to).catch(() => Promise.reject(error));

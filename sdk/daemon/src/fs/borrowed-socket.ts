@@ -1,7 +1,8 @@
 /**
- * Marks a socket path as borrowed. After a logout, a host also listens at the fallback path where clients then look for
- * a broker. A broker that has no other path may take that path over. A marker file beside the socket distinguishes a
- * borrowed socket from a Tay server's. See docs/adr/0028-a-lasting-socket.md.
+ * Marks a socket path as borrowed. A logout removes the default socket, so the host then also listens at the fallback
+ * path where clients look next. It only borrows that path: a broker that has no other path may take it over. A marker
+ * file beside the socket distinguishes a borrowed socket from a Tay server's.
+ * See docs/adr/0028-a-lasting-socket.md.
  */
 import { lstatSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { OWNER_SOCKET_SUFFIX } from '@reelhost/protocol/internal';

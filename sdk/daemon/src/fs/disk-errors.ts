@@ -4,7 +4,10 @@ import { constants } from 'node:os';
 /** The error codes of a disk or share that cannot respond. None of them says whether a file exists. */
 export const DISK_ERRORS = ['EIO', 'ENOTCONN', 'ECONNABORTED', 'ESTALE', 'EHOSTDOWN'] as const;
 
-/** @param error what a call of the file system has thrown. A socket's errors have some of the same codes */
+/**
+ * Returns the error's code if it is one of {@link DISK_ERRORS}.
+ * @param error must come from a file system call, because socket errors have some of the same codes
+ */
 export function diskErrorCode(error: unknown): (typeof DISK_ERRORS)[number] | undefined {
   const { code, errno } = (error ?? {}) as NodeJS.ErrnoException;
   // libuv has no name for ESTALE, so Node reports it as an unknown error with its number.
@@ -15,7 +18,10 @@ export function isDiskError(error: unknown): error is NodeJS.ErrnoException {
   return diskErrorCode(error) !== undefined;
 }
 
-/** For a `catch` in which every other error means that the file is absent, or that the call is not supported. */
+/**
+ * Rethrows a disk error, and ignores any other. Use it in a `catch` where the other errors mean that the file is
+ * absent, or that the call is not supported.
+ */
 export function throwIfDiskError(error: unknown): undefined {
   if (isDiskError(error)) throw error;
 }

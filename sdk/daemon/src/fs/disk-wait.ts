@@ -1,6 +1,6 @@
 /**
- * Lets a child process touch a user's paths before this process does. On a mount that hangs, a call of this process
- * would block the event loop, or one of Node's four threads. A disk that replies with an error has answered too.
+ * Checks in a child process that the disks of a user's paths respond, before this process accesses them. On a hung
+ * mount, a direct call would block the event loop or one of Node's four pool threads. An error counts as a response.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { resolve } from 'node:path';
@@ -11,9 +11,9 @@ import { systemPath } from '../platform/system-folders.js';
 const SILENT_DISK_MS = 2_000;
 
 /**
- * A script that touches the disks of its arguments. The kernel answers a lookup from its cache for a while after a hang
- * has begun, but never `statfs`. That call goes to the nearest folder or link of each path. The number of those targets
- * is capped, because a list may name thousands.
+ * A shell script that blocks until the disks of its arguments respond. It calls `statfs`, because the kernel may still
+ * answer an ordinary lookup from its cache after a disk has hung. For each path it checks the nearest existing folder
+ * or link, but at most 64 of them, because a list may have thousands of paths.
  */
 const TOUCH = `
 last= count=0
@@ -26,8 +26,8 @@ done
 exec stat -f -- "$@" >/dev/null 2>&1`;
 
 /**
- * The running probes, by folder. A process that waits for a mount may survive SIGKILL, so no folder gets a second
- * probe.
+ * The running {@link TOUCH} processes, by folder. A folder gets only one at a time, because a process that waits for a
+ * hung mount may survive SIGKILL.
  */
 const probes = new Map<string, { readonly child: ChildProcess; readonly answer: Promise<boolean> }>();
 
@@ -46,7 +46,10 @@ export async function waitForDisks(
   signal.throwIfAborted();
 }
 
-/** Whether the disk of a folder answers within {@link SILENT_DISK_MS}. While it stays silent, later calls do not wait. */
+/**
+ * Whether a folder's disk responds within {@link SILENT_DISK_MS}. After a timeout, further calls for that folder return
+ * false at once until the disk responds.
+ */
 export function answersSoon(folder: string): Promise<boolean> {
   const known = probes.get(folder);
   if (known !== undefined) return known.answer;

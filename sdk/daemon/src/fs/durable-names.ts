@@ -10,7 +10,10 @@ export function appendDurably(file: string, text: string): void {
   if (isNew) flushFolderSync(dirname(file));
 }
 
-/** Creates a folder of the user with its missing parents, and flushes their names. @returns the topmost new one */
+/**
+ * Creates a folder and its missing parents with the default mode, and flushes their directory entries.
+ * @returns the topmost new folder, or undefined if `path` already existed
+ */
 export function makeFolder(path: string): string | undefined {
   const first = mkdirSync(resolve(path), { recursive: true });
   if (first !== undefined) flushNewFolders(path, dirname(first));
@@ -18,8 +21,9 @@ export function makeFolder(path: string): string | undefined {
 }
 
 /**
- * Flushes the names of the folders from `path` up to below `existing`, because even a flushed file is lost if its
- * folder is.
+ * Flushes the directory entries of `path` and of its new parents. Otherwise a power cut could lose such a folder, and
+ * with it even flushed files.
+ * @param existing the nearest ancestor that existed before
  */
 export function flushNewFolders(path: string, existing: string): void {
   for (let made = resolve(path); made.length > existing.length; made = dirname(made)) flushFolderSync(dirname(made));

@@ -5,8 +5,9 @@ import { shellWord } from '@reelhost/protocol/internal';
 import { Refusal } from '../process/refusal.js';
 
 /**
- * Opens a file for `read`, and closes it afterwards.
- * @param isSecret other users must not be able to read it either
+ * Opens a file, checks that it belongs to this user or root and that other users cannot write it, and passes its
+ * descriptor to `read`. Closes the file afterwards.
+ * @param isSecret also requires that other users cannot read the file
  * @throws Refusal `file_forbidden`, or the error of the file system
  */
 export function withOwnedFile(

@@ -15,7 +15,10 @@ const SET_ASIDE = /^\.reelhost-[0-9a-f]{12}\.old$/;
 /** The latest replacement in progress on SMB, by its target. */
 const inProgress = new Map<string, Promise<void>>();
 
-/** Whether `name` is that of a replaced file. The server lists one until its last reader closes it. */
+/**
+ * Whether `name` is that of an old file that {@link replaceFile} renamed aside. An SMB server still lists such a file
+ * after its removal, until its last reader closes it.
+ */
 export function isSetAside(name: string): boolean {
   return SET_ASIDE.test(name);
 }

@@ -87,7 +87,7 @@ async function unlinkUnlessFolder(path: string | Buffer): Promise<boolean> {
 
 async function moveUp(path: Buffer, root: Folder): Promise<Buffer> {
   const name = Buffer.from(`.removed-${randomUUID()}`);
-  // Moving a folder writes to it, so its owner needs all rights first.
+  // Open the folder only to give its owner all permissions, because moving a folder requires write access to it.
   await (await openFolder(path)).close();
   await rename(path, root.entry(name));
   return name;

@@ -10,8 +10,8 @@ import { ownershipFault } from '@reelhost/protocol';
 import { Refusal } from '../process/refusal.js';
 
 /**
- * Opens an existing SQLite file with a busy timeout of 0, for instance with `better-sqlite3`. So packages that take no
- * lock need no native module.
+ * Opens an existing SQLite file with a busy timeout of 0, for instance with `better-sqlite3`. The caller supplies this
+ * function, so that packages which take no lock need no native module.
  */
 export type OpenLockDatabase = (path: string) => { exec(sql: string): unknown; close(): unknown };
 
@@ -87,7 +87,7 @@ function hold(
   return hold(path, open);
 }
 
-/** Makes the file where it is missing, and returns its inode. */
+/** Creates the lock file if it is missing, and returns its inode. */
 function lockFile(path: string): number {
   const file = openOurs(path, O_RDWR | O_CREAT);
   try {
@@ -127,7 +127,10 @@ function openOurs(path: string, flags: number): number {
   throw new Refusal('lock_forbidden', fault);
 }
 
-/** Best effort: on a full disk, or where another user has taken the name, the lock holds without a note. */
+/**
+ * Writes this process's pid and the current time to `<path>.pid`. It ignores failures, such as a full disk or another
+ * user's file of that name, because the lock works without this file.
+ */
 function noteHolder(path: string): void {
   const note = `${path}.pid`;
   try {
@@ -151,7 +154,7 @@ function holderOf(path: string): { readonly pid: number | null; readonly since: 
     text = bytes.toString('latin1', 0, readSync(file, bytes));
     closeSync(file);
   } catch {
-    // There is no note, or it is not ours.
+    // The `.pid` file is missing or cannot be trusted, so the holder is unknown.
   }
   const [, pid = null, since = null] = /^(\d{1,10})\n(?:([\d:.TZ-]+)\n)?$/.exec(text) ?? [];
   return { pid: pid === null ? null : Number(pid), since };

@@ -12,8 +12,9 @@ import { ignoreNotFlushable } from '../platform/flush.js';
 const DEVICES = /^\/dev(?:\/|$)/;
 
 /**
- * Flushes what has changed in `folder`, at, in and beside each of `paths`, and in the changed folders below. Links in
- * `paths` are followed, and no others. What is missing or unreadable is left out.
+ * Flushes the changed files and folders among `paths`, `folder`, the parents of `paths`, and the entries of all those
+ * folders. It descends into a subfolder only if that has changed. It follows links in the given paths, but no others,
+ * and skips missing or unreadable entries.
  * @throws an error of the disk; the reason of `signal`
  */
 export async function flushNamedFiles(

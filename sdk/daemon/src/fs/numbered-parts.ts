@@ -1,11 +1,17 @@
-/** Recognises the parts that `split`, archivers and page renderers make. It is pure. */
+/**
+ * Recognises the names of numbered output files (parts), as `split`, archivers and page renderers make them. It does no
+ * I/O.
+ */
 
 /**
  * Matches a counter that marks a numbered part even if no other part exists: a number that stands alone, as in
  * `-7.png`, or the counter of a first part, such as `aa`.
  */
 const EVIDENT_COUNTER = /(?:(?<![a-z\d])\d+|aa|00|01)(?![a-z\d~])/i;
-/** Each entry has a pattern for a counter's position in a name, and the counter's text in the first and second part. */
+/**
+ * The counter styles. Each has a pattern that finds possible counters in a name, and the counter's first two values. A
+ * name is a numbered part if its folder has the same name with each of those two values in place of the counter.
+ */
 const COUNTERS: readonly (readonly [place: RegExp, first: string, second: string])[] = [
   [/(?=(\w))/g, 'a', 'b'],
   [/(?=(\w\w))/g, 'aa', 'ab'],

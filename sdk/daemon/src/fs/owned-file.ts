@@ -14,8 +14,8 @@ export function readOwnedFile(path: string): string {
 }
 
 /**
- * Like {@link readOwnedFile}, for a key or a credential, which other users must not read either. Root may share it with
- * a group of this user, as Kubernetes does.
+ * Like {@link readOwnedFile}, for a key or a credential, which other users must not read either. A file that root owns
+ * may be group-readable if this user is not root, because Kubernetes mounts secrets that way.
  * @throws Refusal, also for a file over the size limit of settings
  */
 export function readSecretFile(path: string): string {

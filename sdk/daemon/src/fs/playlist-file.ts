@@ -1,4 +1,6 @@
-/** Recognises a playlist that ffmpeg has written. Its content decides, because with `-f` it can have any name. */
+/**
+ * Recognises a playlist that ffmpeg has written. It checks the content, because with `-f` a playlist can have any name.
+ */
 import { closeSync, constants, openSync, readSync } from 'node:fs';
 
 const HEAD_BYTES = 128;

@@ -2,8 +2,8 @@
  * Makes folders for the owner only (0700), with all missing parents. It creates each level itself: Node's recursive
  * mkdir can hang below /proc, and it misreports a read-only file system.
  *
- * An existing folder is closed to other users only if it is empty or has files of ours. So a daemon of root that gets
- * `/etc` by mistake does not close it. New files in an open folder are private all the same.
+ * An existing state directory is set to 0700 only if it is empty or has reelhost's files, so that a daemon that runs as
+ * root and is given `/etc` by mistake does not lock other users out. New files in it are private either way.
  */
 
 import { accessSync, chmodSync, constants, existsSync, mkdirSync, readdirSync, realpathSync, statSync } from 'node:fs';
@@ -16,12 +16,12 @@ import { flushNewFolders } from './durable-names.js';
 const OURS = /^(?:broker|bridge|gateway|up)\.|^space-reserve/;
 /** The broker removes everything in this folder that belongs to no session. */
 const SESSIONS = 'sessions';
-/** A folder that file systems make themselves. */
+/** A folder that file systems create themselves, so it does not count as somebody else's content. */
 const NOBODYS = 'lost+found';
 
 /**
- * Makes a missing state directory and returns its real path. Closes an existing one to other users, unless it holds
- * files that are not ours. @throws Refusal, or the error of the file system
+ * Creates the state directory if it is missing, and returns its real path. Sets an existing one to mode 0700, unless it
+ * has files but none of reelhost's. @throws Refusal, or the error of the file system
  */
 export function takeStateFolder(path: string): string {
   if (path === '') throw new Refusal('invalid_state_dir', '--state-dir must not be empty');

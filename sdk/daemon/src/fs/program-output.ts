@@ -13,8 +13,8 @@ import { flushNamedFiles } from './named-files.js';
 const STAMP_LAG_MS = 50;
 const STAMP_ROUNDING_MS = 2_000;
 /**
- * How far back a change counts if the caller does not know when the program started. macOS writes older data by itself,
- * every 30 s.
+ * If the caller does not know when the program started, files that changed within this time are flushed. Older changes
+ * need no flush, because macOS writes cached data to the disk every 30 s.
  */
 const LATELY_MS = 60_000;
 
@@ -22,8 +22,8 @@ const LATELY_MS = 60_000;
 export type IsChanged = (stats: Stats) => boolean;
 
 /**
- * Returns a test for changes from now on. Call it before the program starts. It errs towards "changed", also when the
- * clock is set back.
+ * Returns a predicate for whether a file has changed since this call. Call it before the program starts. When in doubt,
+ * for example after the clock was set back, the predicate returns true.
  */
 export function watchChanges(): IsChanged {
   const [wall, mono] = [Date.now(), performance.now()];
@@ -54,7 +54,10 @@ export async function flushTree(root: string, bounds: TreeBounds, isChanged: IsC
   else await Promise.all([root, dirname(root)].map(flushFolder));
 }
 
-/** Flushes the file system of each path once. For a missing path, that of the nearest folder above it. */
+/**
+ * A shell script that flushes the file system of each path once. For a missing path it uses the nearest existing
+ * parent.
+ */
 const FLUSH_FILE_SYSTEMS = `
 first= last= seen=
 for path do
@@ -73,15 +76,18 @@ for path do
   sync -f "$path" || exit
 done`;
 
-/** Starts the writing of all file systems. A mount that hangs then blocks this script, and not its caller. */
+/**
+ * A shell script that starts a flush of all file systems, and then accesses each path. A hung mount therefore blocks
+ * this script instead of its caller.
+ */
 const START_FLUSH = `
 sync || exit
 for path do [ -e "$path" ] || :; done`;
 
 /**
- * For a program whose outputs are unknown: flushes the file system of `folder`, and each one that a word of its command
- * line points into. This also waits for what other programs have written there. Only Linux can do that; elsewhere
- * {@link flushNamedFiles} takes the files for which `isChanged` holds.
+ * Flushes the output of a program whose output files are unknown. On Linux it flushes the whole file system of
+ * `folder`, and of each path in the command line `words`, so it also waits for other programs' writes there. Other
+ * systems cannot do that, so there {@link flushNamedFiles} flushes the files for which `isChanged` is true.
  * @throws Error if the disk fails or the host has no `sync`; the reason of `signal`
  */
 export async function flushFileSystems(

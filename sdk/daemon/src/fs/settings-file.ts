@@ -1,6 +1,6 @@
 /**
- * Reads the configuration, token, key and CA files that a user names. A film that is named by mistake is refused before it
- * fills the memory.
+ * Reads the configuration, token, key and CA files that a user names. A size limit keeps a huge file that is named by
+ * mistake, such as a video, from filling the memory.
  */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { Refusal } from '../process/refusal.js';

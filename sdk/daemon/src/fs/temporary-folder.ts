@@ -32,7 +32,10 @@ export function scratchFolder(): string {
   return join(tmpdir(), `reelhost-${ownUser()}`);
 }
 
-/** The first of these folders that only this user can enter, or that can be made so. It follows no link. */
+/**
+ * Returns the first of `paths` that is this user's folder with mode 0700, and creates it if it is missing. A link to
+ * such a folder does not count.
+ */
 export function claimPrivateFolder(paths: readonly string[]): string | undefined {
   for (const path of paths) {
     try {

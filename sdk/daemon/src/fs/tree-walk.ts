@@ -36,7 +36,7 @@ export async function openFolder(path: string | Buffer): Promise<Folder> {
   try {
     const stats = await (handle?.stat() ?? lstat(path));
     if (!stats.isDirectory()) throw Object.assign(new Error(`ENOTDIR: not a folder, '${path}'`), { code: 'ENOTDIR' });
-    // We cannot change the mode of another user's folder. If it is closed to us, reading it fails.
+    // Ignore a failed `chmod`, as on another user's folder. If the folder is unreadable, the later read reports that.
     if ((stats.mode & 0o700) !== 0o700) await chmod(real, (stats.mode & 0o7777) | 0o700).catch(() => undefined);
   } catch (error) {
     await handle?.close();
@@ -47,8 +47,8 @@ export async function openFolder(path: string | Buffer): Promise<Folder> {
 }
 
 /**
- * Calls `work` with each name, AT_ONCE at a time.
- * @throws the first error, once all calls have ended, because the caller then closes the folder that they use
+ * Calls `work` with each name, in concurrent batches of {@link AT_ONCE}.
+ * @throws the first error, but only after the running calls have ended, because the caller then closes their folder
  */
 export async function forEachName(
   names: AsyncIterable<Buffer> | Iterable<Buffer>,
@@ -122,9 +122,9 @@ function statsIfAny(path: Buffer): Stats | undefined {
 }
 
 export interface TreeEntry {
-  /** Relative to the root. One character per byte (latin1), so that every name survives. */
+  /** The path relative to the root. It is decoded as latin1, so that names which are not UTF-8 lose no bytes. */
   readonly path: string;
-  /** Where the entry can be reached while it is visited. */
+  /** The path to use in file system calls. It is valid only while the entry is being visited. */
   readonly at: Buffer;
   readonly stats: Stats;
 }
@@ -136,9 +136,9 @@ export interface TreeBounds {
 }
 
 /**
- * Visits everything below `root`, folders included, links not followed. Entries that vanish meanwhile are left out.
- * @returns the bound that ended the walk, or undefined when all was visited
- * @throws a disk error, which may hide an entry
+ * Visits every entry below `root`, including folders. It follows no link, and skips entries that vanish meanwhile.
+ * @returns the bound that ended the walk, or undefined if every entry was visited
+ * @throws a disk error, because ignoring it could skip an entry that exists
  */
 export function walkTree(
   root: string,

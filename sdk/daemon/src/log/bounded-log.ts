@@ -19,7 +19,10 @@ export function eventLog(daemon: string, level: LogLevel): EventLog {
   return (of, event, fields = {}) => logger[of]({ event, ...fields });
 }
 
-/** Wraps a logger with the limit. The next window begins with the number of omitted lines of each event. */
+/**
+ * Wraps a logger so that it writes at most {@link MAX_LINES} lines per event and minute. The first call after that
+ * minute also logs `log.shortened` for each event that lost lines, with their number.
+ */
 export function boundedLog(logger: Logger, now: () => number = () => performance.now()): Logger {
   let since = now();
   const seen = new Map<string, number>();

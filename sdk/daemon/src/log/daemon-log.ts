@@ -13,7 +13,9 @@ export type LogLevel = (typeof LOG_LEVELS)[number];
 
 const WARN = 40;
 
-/** Takes finished lines, each with its line feed; those of warnings and errors are urgent. */
+/**
+ * Receives formatted lines, each with its line feed. `isUrgent` asks for an immediate write, for warnings and errors.
+ */
 type Output = { write(line: string, isUrgent: boolean): void };
 
 /** Makes the log of this process. `output` is for tests: the lines it gets are not redacted yet. */

@@ -15,7 +15,7 @@ import { redactLine } from '@reelhost/protocol';
 export const LOG_LIMITS = {
   /** Unwritten lines beyond this are dropped and counted. */
   bufferedBytes: 1024 * 1024,
-  /** POSIX PIPE_BUF: a pipe takes this much whole, or nothing of it. */
+  /** POSIX PIPE_BUF: a write of up to this many bytes to a pipe is atomic. */
   writeBytes: 4096,
   /**
    * How long lines are collected before they are written together. An urgent line is written at once, and so is a line
@@ -24,7 +24,7 @@ export const LOG_LIMITS = {
   gatherMs: 100,
   /** Time until the next try when the pipe was full. */
   retryMs: 50,
-  /** How long the end of the process waits for a reader that does not read. */
+  /** How long an exiting process keeps trying to write its remaining lines to a full pipe. */
   exitPatienceMs: 1_000,
 } as const;
 
@@ -36,7 +36,7 @@ const EXIT_POLL_MS = 5;
  */
 const OBEYED = /[\u007f-\u009f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
 
-/** `\u009b` instead of the character, as JSON writes it. */
+/** Returns a character's JSON escape sequence, such as `\u009b`. */
 export function escapeCharacter(character: string): string {
   return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
 }
@@ -138,7 +138,10 @@ export class LogOutput {
     return Buffer.concat(this.#lines.splice(0, count));
   }
 
-  /** Adds the line that counts dropped lines, as soon as there is space. No other line is accepted before it. */
+  /**
+   * Queues a `log.dropped` line with the number of dropped lines, after a write has freed buffer space. Until then,
+   * `write` drops every new line.
+   */
   #sayWhatWasDropped(): void {
     if (this.#dropped === 0) return;
     const fields = { level: 40, time: new Date().toISOString(), pid: process.pid, event: 'log.dropped' };
@@ -164,8 +167,9 @@ export function stderrOutput(): LogOutput {
 }
 
 /**
- * Makes pipes and sockets non-blocking. Node does so when it opens them. But all processes that inherited the pipe
- * share this mode, and a sibling resets it when it starts or ends. So it is set again before each write.
+ * Makes standard error non-blocking if it is a pipe or a socket. Node does that only when it opens the stream, but all
+ * processes that inherited the pipe share the mode, and any of them may reset it when it starts or ends. So this runs
+ * before each write.
  */
 function stopBlocking(): void {
   const stream: object = process.stderr;

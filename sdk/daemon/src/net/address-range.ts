@@ -1,6 +1,6 @@
 /**
- * Parses IP addresses and ranges into numbers. IPv4 and IPv6 never match each other, so an IPv6 address that carries an
- * IPv4 address is not that IPv4 address. Text that is no address or no range gives undefined; nothing is guessed.
+ * Parses IP addresses and ranges into numbers. IPv4 and IPv6 never match each other: `::ffff:10.0.0.5` is not
+ * `10.0.0.5`. Malformed text gives undefined.
  */
 
 import { isIP } from 'node:net';

@@ -6,7 +6,10 @@ import tls from 'node:tls';
 import { readOwnedSettings } from '../fs/settings-file.js';
 import { Refusal } from '../process/refusal.js';
 
-/** Returns a file's certificates as PEM. Node would ignore bad ones silently. @throws Refusal, or a file system error */
+/**
+ * Returns a file's certificates as PEM. It validates them, because Node would silently ignore bad ones.
+ * @throws Refusal, or a file system error
+ */
 export function readCaFile(path: string): string {
   const blocks = readOwnedSettings(path)
     .split(/(?=-----BEGIN )/)
@@ -20,7 +23,10 @@ export function readCaFile(path: string): string {
   return blocks.join('\n');
 }
 
-/** TLS options that trust `pem` too. Node's `ca` replaces its defaults, `NODE_EXTRA_CA_CERTS` included. */
+/**
+ * Returns TLS options that trust `pem` and the default certificates. The defaults must be listed too, because Node's
+ * `ca` option replaces them, including `NODE_EXTRA_CA_CERTS`.
+ */
 export function trusting(pem: string | undefined): { ca?: string[] } {
   return pem === undefined ? {} : { ca: [...defaultCertificates(), pem] };
 }

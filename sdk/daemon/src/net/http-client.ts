@@ -49,14 +49,17 @@ function repeatMissedClose(message: unknown): void {
   socket.once('close', () => clearTimeout(timer));
 }
 
-/** Inside `work`, engines also trust these PEM certificates, for the gateway and its store. Create the engine there. */
+/**
+ * Runs `work` so that its engine clients also trust the PEM certificates `ca`, for the gateway and its store. Create
+ * the engine client inside `work`.
+ */
 export function withCa<T>(ca: string | undefined, work: () => Promise<T>): Promise<T> {
   if (ca === undefined) return work();
   const trusting = agentsFor(ca);
   return agents.run(() => trusting, work).finally(() => trusting.direct.destroy());
 }
 
-/** Like {@link withCa}, but each request trusts what the file holds by then. @throws what `readCaFile` throws */
+/** Like {@link withCa}, but rereads the certificates from `path` for each request. @throws what `readCaFile` throws */
 export function withCaFile<T>(path: string | undefined, work: () => Promise<T>): Promise<T> {
   if (path === undefined) return work();
   let ca = readCaFile(path);
@@ -66,7 +69,7 @@ export function withCaFile<T>(path: string | undefined, work: () => Promise<T>):
       const latest = readCaFile(path);
       if (latest !== ca) [ca, trusting] = [latest, agentsFor(latest)];
     } catch {
-      // The file may be in the middle of a replacement, so its earlier certificates stay.
+      // Keep the previous certificates, because the file may be in the middle of a replacement.
     }
     return trusting;
   };
@@ -90,7 +93,10 @@ export function send(url: string, { timeoutMs, ...init }: RoutedInit, userAgent:
   return proxies.send(new URL(url), userAgent, (agent) => sendThrough(agent ?? direct));
 }
 
-/** `fetch` that always settles, for a server that is never behind a proxy. `agent` applies only to HTTPS. */
+/**
+ * Like `fetch`, for a server that is never behind a proxy. Unlike the `fetch` of Node 20, it always settles (see
+ * {@link repeatMissedClose}). `agent` applies only to HTTPS.
+ */
 export function sendDirectly(url: string, init: RequestInit, userAgent: string, agent?: Agent): Promise<Response> {
   return sendBy(url.startsWith('https:') ? agent : undefined, url, init, userAgent);
 }
@@ -99,7 +105,7 @@ function sendBy(agent: Agent | undefined, url: string, init: RequestInit, userAg
   const headers = { 'user-agent': userAgent, ...Object.fromEntries(new Headers(init.headers)) };
   const sent = agent === undefined ? fetchOrDial(url, { ...init, headers }) : dial(agent, url, { ...init, headers });
   return sent.catch((error: unknown) => {
-    // Node gives this error no message.
+    // When all addresses of a host name fail, Node's error has no message. Build one from the error of each address.
     const all = failedAddressesOf(error);
     if (all?.message === '') all.message = all.errors.map(({ message }: Error) => message).join(', ');
     throw error;
@@ -128,7 +134,7 @@ async function fetchOrDial(url: string, init: PlainInit): Promise<Response> {
   });
 }
 
-/** The error with which Node reports that no address of a name could be reached. */
+/** Finds, in `error` or its causes, Node's report that no address of a host name could be reached. */
 function failedAddressesOf(error: unknown): AggregateError | undefined {
   if (error instanceof AggregateError) return error;
   return error instanceof Error ? failedAddressesOf(error.cause) : undefined;

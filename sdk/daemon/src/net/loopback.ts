@@ -1,7 +1,7 @@
 /** Names and addresses that can only mean this computer. */
 import { isIP } from 'node:net';
 
-/** Takes a hostname as URLs have it, with or without brackets. */
+/** Whether a URL's hostname means this computer. An IPv6 address may be given with or without brackets. */
 export function isLoopback(hostname: string): boolean {
   const host = hostname.replace(/^\[(.*)\]$/, '$1').toLowerCase();
   if (isIP(host) === 4) return host.startsWith('127.');

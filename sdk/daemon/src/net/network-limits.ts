@@ -5,10 +5,12 @@
  */
 
 /**
- * Options of every outgoing connection: how long Node tries one address of a host name before it moves to the next.
- * Node's default is shorter than a round trip on a congested network. The value must also leave time for the next
- * address within the 5 s of the bridge's reconnect. As a result, a dead IPv6 route delays each new connection by this
- * time. A host without IPv6 reaches a name with both kinds of address only if its round trip is shorter than this.
+ * Sets, for every outgoing connection, how long Node tries one address of a host name before it moves to the next.
+ * Node's default is shorter than a round trip on a congested network. The value must still leave time for the next
+ * address within the 5 s of the bridge's reconnect.
+ *
+ * It has two costs. A dead IPv6 route delays each new connection by this time. And a host without IPv6 cannot reach a
+ * name with both IPv4 and IPv6 addresses if the round trip takes longer, because Node then abandons the IPv4 attempt.
  */
 export const DIAL_OPTIONS = { autoSelectFamilyAttemptTimeout: 2_000 } as const;
 /**
@@ -16,12 +18,15 @@ export const DIAL_OPTIONS = { autoSelectFamilyAttemptTimeout: 2_000 } as const;
  * unavailable are retried for a separate period of the same length. The value is longer than a lease.
  */
 export const OUTAGE_MS = 60_000;
-/** An upload whose socket takes nothing for this long starts again. */
+/** An upload is restarted if its socket accepts no data for this long. */
 export const STALL_MS = 60_000;
 
 const FIRST_PAUSE_MS = 250;
 const MAX_PAUSE_MS = 4_000;
-/** A failed try counts as an outage of at most this length, because it may have moved bytes for most of its time. */
+/**
+ * The maximum that one failed try counts towards {@link OUTAGE_MS}, because a long try may have transferred data for
+ * most of its time.
+ */
 const MAX_COUNTED_TRY_MS = 10_000;
 const MAX_KNOWN_STORES = 256;
 /**
@@ -33,7 +38,10 @@ const STALL_CHECK_MS = 5_000;
 const CONNECTION_CODES =
   /^(?:E(?:CONN|NET|HOST|AI_)\w+|ENOTFOUND|EADDRNOTAVAIL|EPIPE|ETIMEDOUT|UND_ERR_(?:CONNECT_TIMEOUT|SOCKET))$/;
 
-/** The origins that have answered, and whose addresses are therefore not mistyped. */
+/**
+ * Remembers the origins of the stores that have responded. A connection error at such a store means an outage, and not
+ * a mistyped address.
+ */
 export class KnownStores {
   readonly #origins = new Set<string>();
 
@@ -44,7 +52,9 @@ export class KnownStores {
     if (this.#origins.size > MAX_KNOWN_STORES) this.#origins.delete(oldest);
   }
 
-  /** Whether this error of a request without an answer is likely to pass when the network is back. */
+  /**
+   * Whether a request's failure is probably temporary: it is a connection error, and the store has responded before.
+   */
   isOutage({ origin }: URL, error: unknown): boolean {
     return this.#origins.has(origin) && isConnectionError(error);
   }
@@ -52,7 +62,7 @@ export class KnownStores {
 
 function isConnectionError(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
-  // A proxy that cannot reach the server refuses the tunnel with a status.
+  // A 5xx `status` counts too, because a proxy that cannot reach the server refuses the tunnel with one.
   const { code = '', status = 0 } = error as { code?: string; status?: number };
   return CONNECTION_CODES.test(code) || status >= 500 || isConnectionError(error.cause);
 }
@@ -78,13 +88,17 @@ export class OutageBudget {
 }
 
 /**
- * Notices when the socket of one upload stops taking bytes. It does not time the source or the wait for the answer.
- * The limit doubles after each stall, so a receiver that only reads with long pauses still gets the file.
+ * Detects when the socket of one upload stops accepting data. Time spent waiting for the data's source or for the
+ * response does not count. The limit doubles after each stall, so a receiver that reads with long pauses still gets the
+ * file.
  */
 export class StallWatch {
   #limitMs = STALL_MS;
 
-  /** Cuts `bytes` into pieces. Ask for the next one when the socket has taken the last. */
+  /**
+   * Yields `bytes` in pieces, and calls `onStall` if the next piece is not requested within the limit. So request it
+   * only after the socket has accepted the previous one.
+   */
   *pieces(bytes: Uint8Array, onStall: (error: Error) => void): Generator<Uint8Array> {
     // Count the checks instead of reading a clock, so that the time of a suspended or blocked process does not count.
     let waitedMs = 0;

@@ -21,12 +21,18 @@ export function proxyFor(host: string, port: number, variables: ProxyVariables):
   return /^[a-z][a-z0-9+.-]*:\/\//i.test(proxy) ? proxy : `http://${proxy}`;
 }
 
-/** TLS options for a tunnel. https-proxy-agent drops an IP address, and Node would then verify the proxy's name. */
+/**
+ * Returns TLS options that verify the server's certificate against `host` in a proxy tunnel. If `host` is an IP
+ * address, https-proxy-agent does not pass it on, and Node would verify against the proxy's name instead.
+ */
 export function verifiedAs(host: string): object {
   return { checkServerIdentity: (_name: string, peer: PeerCertificate) => checkServerIdentity(host, peer) };
 }
 
-/** `*`, `host`, `.domain`, `*.domain`, `host:port`, `[v6]:port` and address ranges, separated by commas or blanks. */
+/**
+ * Whether the NO_PROXY `list` exempts this host and port from the proxy. Its entries are separated by commas or spaces:
+ * `*`, `host`, `.domain`, `*.domain`, `host:port`, `[v6]:port` or an address range.
+ */
 function isException(host: string, port: number, list: string): boolean {
   const address = parseRange(host);
   for (const raw of list.toLowerCase().split(/[\s,]+/)) {

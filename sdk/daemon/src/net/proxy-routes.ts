@@ -32,7 +32,7 @@ export class ProxyRoutes {
     } catch (error) {
       const { name, cause } = error as Error;
       if (name === 'AbortError' || name === 'TimeoutError') throw error;
-      // The proxy may be back, or gone, so the next try chooses again.
+      // Forget the route so that the next request probes the proxy again, which may have failed or recovered since.
       this.#routes.delete(url.origin);
       if (!(route instanceof Error)) throw error;
       const { message, code } = (cause instanceof Error ? cause : error) as NodeJS.ErrnoException;

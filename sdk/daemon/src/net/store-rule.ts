@@ -20,7 +20,8 @@ export function parseStoreEntry(text: string): StoreEntry {
   const entry = text.toLowerCase();
   const allowsPlainHttp = entry.startsWith('http://');
   const hostAndPort = entry.slice(entry.startsWith('https://') ? 8 : allowsPlainHttp ? 7 : 0);
-  // Without brackets, the port of an IPv6 address is ambiguous. So text with many colons is an address.
+  // Treat text with several colons and no brackets as an IPv6 address without a port, because a port would be ambiguous
+  // there.
   const isBare = hostAndPort.split(':').length > 2 && !hostAndPort.startsWith('[');
   const at = isBare ? -1 : hostAndPort.indexOf(':', hostAndPort.indexOf(']') + 1);
   const [name, port] =
@@ -67,7 +68,7 @@ export interface StoreRule {
   readonly ownNetworks: readonly AddressRange[];
 }
 
-/** Everything in IPv4 that is no public unicast address. */
+/** The ranges that are not public unicast addresses: all such ranges of IPv4, and those within {@link PUBLIC_IPV6}. */
 const NOT_PUBLIC = [
   '0.0.0.0/8', // this network
   '10.0.0.0/8', // private
@@ -91,20 +92,28 @@ const NOT_PUBLIC = [
   '3ffe::/16', // a test network of the past
   '3fff::/20', // documentation
 ].map(range);
-/** All other IPv6 is private, local, multicast or carries an IPv4 address (mapped, compatible, NAT64). */
+/**
+ * The public part of IPv6. The rest is private, local, multicast or carries an IPv4 address (mapped, compatible,
+ * NAT64).
+ */
 const PUBLIC_IPV6 = range('2000::/3');
 
 /** Names that only a local resolver knows. */
 const LOCAL_NAME = /^[^.]*$|\.(?:localhost|local|lan|internal|home\.arpa|localdomain|home|corp|intranet|private)$/;
 
-/** The networks of this computer's interfaces. Devices at home often have public IPv6 addresses. */
+/**
+ * Returns the networks of this computer's interfaces. The rule treats them as private, because machines on a home
+ * network often have public IPv6 addresses.
+ */
 export function ownNetworks(): StoreRule['ownNetworks'] {
   return Object.values(networkInterfaces())
     .flatMap((each) => each ?? [])
     .flatMap(({ cidr }) => parseRange(cidr ?? '') ?? []);
 }
 
-/** Whether a connection to `address` may be opened; for a name, ask for each address it leads to. */
+/**
+ * Whether a transfer to `to` may connect to the IP `address`. Call it for each address that the host name resolves to.
+ */
 export function mayConnect(address: string, to: Destination, rule: StoreRule): boolean {
   const target = parseRange(address);
   if (target === undefined) return false;
@@ -123,7 +132,7 @@ export function mayLookUp(to: Destination, rule: StoreRule): boolean {
   return !needsEntry(to) || entriesFor(to, rule).some(({ host }) => typeof host !== 'string' || host === nameOf(to));
 }
 
-/** Whether a proxy may be asked for a name, which the proxy then looks up itself. */
+/** Whether a transfer may pass the host name of `to` to a proxy, which then resolves the name itself. */
 export function mayAskProxy(to: Destination, rule: StoreRule): boolean {
   return !needsEntry(to) || entriesFor(to, rule).some(({ host }) => host === nameOf(to));
 }

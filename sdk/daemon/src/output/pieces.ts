@@ -10,16 +10,22 @@ import { readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isJobId } from '@reelhost/protocol';
 
-/** A record names its stream by its descriptor: the index here plus one. */
+/** The output streams. A record stores its stream as the file descriptor number, which is the index here plus one. */
 export const STREAMS = ['stdout', 'stderr'] as const;
 export type OutputStream = (typeof STREAMS)[number];
 export const HEADER_BYTES = 4;
 
-/** Why bytes are missing. `dropped`: the executor could not deliver them. `failed`: a file error. */
+/**
+ * Why bytes are missing. `limit`: a size limit evicted them. `full`: the disk was full. `dropped`: the executor could
+ * not deliver them. `failed`: a file error.
+ */
 export type GapReason = 'limit' | 'full' | 'dropped' | 'failed';
 
 export interface Piece {
-  /** Counts from 1. An interrupted attempt runs again under its number, so attempts cannot tell runs apart. */
+  /**
+   * The run's number, from 1. It can differ from `attempt`, because an interrupted run is repeated under the same
+   * attempt number.
+   */
   readonly run: number;
   readonly attempt: number;
   /** A short form of the execution id. */
@@ -30,7 +36,7 @@ export interface Piece {
 
 const NAME = /^(\d{1,9})\.(\d{1,9})\.([0-9a-f]*)\.(\d{1,15})(?:\.(limit|full|dropped|failed))?$/;
 
-/** The suffix of an empty file that replaces a job's folder when all output together is over its limit. */
+/** When the size limit for all jobs' output removes a job's folder, an empty file with this suffix takes its place. */
 export const REMOVED = '.removed';
 
 export function outputDirOf(stateDir: string): string {
@@ -83,7 +89,7 @@ export function removePiece(folder: string, piece: Piece, lastRun: number): void
 }
 
 /**
- * Writes a gap marker. It is empty and needs no block, so this usually works on a full disk.
+ * Writes a gap marker. This usually works even on a full disk, because the file is empty and needs no data block.
  * @returns whether it worked
  */
 export function markGap(folder: string, marker: Piece): boolean {

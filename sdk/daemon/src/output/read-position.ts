@@ -11,7 +11,7 @@ export interface ReadPosition {
   /** The reader's process. */
   readonly pid: number;
   readonly run: number;
-  /** Counts the bytes of both streams in that run. */
+  /** How many bytes of that run the reader has passed on, counting both streams. */
   readonly offset: number;
 }
 

@@ -50,8 +50,8 @@ export class OutputReader {
   #start: { readonly piece: Piece; readonly offset: number } | undefined;
 
   /**
-   * Begins with the last run, unless that belongs to an attempt before `attempt`. Without `attempt` it begins with the
-   * first run.
+   * Without `attempt`, the reader starts at the first run. With it, the reader starts at the last run, or at the next
+   * new run if the last one belongs to an earlier attempt.
    */
   constructor(outputDir: string, jobId: string, attempt?: number) {
     this.#folder = jobFolder(outputDir, jobId);
@@ -145,7 +145,7 @@ export class LineTail {
   /** Returns the index in this block at which the last lines begin, or undefined if they begin in an earlier block. */
   startIn(block: Buffer): number | undefined {
     if (this.missing === 0) return block.length;
-    // The line feed that ends the text begins no line.
+    // Ignore a line feed at the very end of the text, because no line follows it.
     let end = block.length - Number(this.#isAtEnd && block.at(-1) === LINE_FEED);
     this.#isAtEnd &&= block.length === 0;
     while (end > 0) {
@@ -170,7 +170,9 @@ function bytesOf(path: string): Buffer {
   }
 }
 
-/** The records of one piece. It stays readable when the writer removes it. */
+/**
+ * Reads the records of one piece. It keeps the file open, so it can go on reading after the writer removes the piece.
+ */
 export class PieceFile {
   readonly #fd: number;
   #position = 0;
@@ -182,7 +184,10 @@ export class PieceFile {
     this.#fd = openSync(path, 'r');
   }
 
-  /** Joins neighbouring records of one stream, so that many short lines cost the consumer one write. */
+  /**
+   * Yields the data that is new since the last call. It joins consecutive records of one stream, so that the consumer
+   * needs only one write for many short lines.
+   */
   *read(): Generator<OutputPart> {
     for (;;) {
       const size = Math.min(fstatSync(this.#fd).size - this.#position, READ_BYTES);

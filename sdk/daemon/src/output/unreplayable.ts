@@ -38,7 +38,10 @@ export function freeUnreplayable(outputDir: string, jobId: string): void {
   markUnreplayable(folder, false);
 }
 
-/** A step's writer begins a new piece for standard output, so no other piece holds any. */
+/**
+ * Whether a piece's first record is standard output. For a step, that shows whether the piece holds any, because the
+ * writer never appends a step's standard output to a piece that began with standard error.
+ */
 function beginsWithStdout(path: string): boolean {
   const first = Buffer.alloc(1);
   const fd = openSync(path, 'r');

@@ -1,7 +1,7 @@
 /**
  * Writes the output of one execution, within its job's size limit. Over the limit, the output of earlier runs is
- * removed first. After that the first quarter of the limit stays, and the oldest piece after it is evicted for the
- * newest.
+ * removed first. Then the run's start is kept, up to a quarter of the limit, and the oldest piece after that is evicted
+ * to make space for each new one.
  *
  * A step's standard output is called its value. The pieces that hold the value have a size limit of their own, and are
  * never evicted for standard error. They are evicted when they reach that limit, or when the disk's free space falls to
@@ -46,7 +46,10 @@ export interface OutputLimits {
 }
 
 const PIECES = 16;
-/** Limits a piece of a step's value, because a reader of the last lines holds a whole piece in memory. */
+/**
+ * The maximum size of a piece of a step's standard output, because a reader of the last lines loads a whole piece into
+ * memory.
+ */
 const MAX_VALUE_PIECE_BYTES = 16 * 1_048_576;
 const HEAD_SHARE = 1 / 4;
 const MAX_RECORD_BYTES = 1_048_576;
@@ -73,7 +76,7 @@ interface Kept {
 }
 
 export class OutputWriter {
-  /** The first error that cost output. */
+  /** The message of the first failure that lost output. */
   problem: string | undefined;
   #folder = '';
   /** The current run, which is undefined until the folder exists. */
@@ -102,7 +105,10 @@ export class OutputWriter {
     private readonly limits: OutputLimits,
   ) {}
 
-  /** `offset` counts the execution's bytes before these. Bytes that are written already are skipped. */
+  /**
+   * Appends `bytes`, which begin at `offset` in the execution's output. Bytes that are already stored are skipped, and
+   * bytes that are missing before `offset` are marked as a gap.
+   */
   write(stream: OutputStream, bytes: Uint8Array, offset = this.#offset): void {
     const end = offset + bytes.length;
     try {
@@ -116,7 +122,7 @@ export class OutputWriter {
       this.problem ??= isFull ? this.#fullDisk() : message;
       this.#skipTo(end, isFull ? 'full' : 'failed');
       if (this.#isValue(stream)) this.#cutValue();
-      // Somebody has removed the folder.
+      // The job's folder has been removed, so make the next write create it again.
       if (code === 'ENOENT') this.#run = undefined;
     }
   }
@@ -159,7 +165,7 @@ export class OutputWriter {
       markUnreplayable(folder, false);
     }
     this.#kept = pieces.flatMap((piece) => (piece.gap ? [] : { piece, bytes: statSync(pathOf(folder, piece)).size }));
-    // The broker's execution ids end with random characters.
+    // The end of the execution id serves as the run's tag, because the broker's ids end with random characters.
     const tag = Buffer.from(executionId.slice(-6)).toString('hex');
     const own = pieces.findLast((piece) => piece.tag === tag);
     if (own !== undefined) this.#offset = Math.max(this.#offset, own.offset + bytesIn(pathOf(folder, own)));
