@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Components } from './compose.js';
 
-/** @deprecated Each component declares what it needs. This type satisfies them all. */
+/** @deprecated Each component declares its own dependencies. An object of this type can be passed to any of them. */
 export type Parts = Components;
 
 /** @deprecated Use `randomUUID` of `node:crypto`. */

@@ -30,7 +30,7 @@ export type Flags = {
   logLevel: LogLevel;
 };
 
-/** @throws {CommanderError} for a usage error, and after the help */
+/** @throws {CommanderError} for a usage error, and after printing the help for `--help` */
 export function readFlags(argv: readonly string[]): Flags {
   const port = (text: string): number => {
     const value = Number(text);

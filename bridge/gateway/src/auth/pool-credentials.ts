@@ -30,7 +30,10 @@ export class PoolCredentials {
     return this.known(given) !== undefined;
   }
 
-  /** Returns the stored credential that equals `given`, if any, so that thousands of workers can share one string. */
+  /**
+   * Returns the stored credential that equals `given`, if any. Connections keep the returned string, so that thousands
+   * of them do not each hold a copy in memory.
+   */
   known(given: string): string | undefined {
     return this.#valid.filter((one) => isSameSecret(given, one))[0];
   }

@@ -1,11 +1,14 @@
-/** Describes why a connected runner takes no work. The dashboard, the CLI and waiting reasons share these words. */
+/**
+ * Describes why a connected runner takes no work. The dashboard, the CLI and the explanation of why a job waits all use
+ * these texts.
+ */
 
 /** What a runner reported in its latest `drain`. Times are RFC 3339, by the gateway's clock. */
 export interface Drain {
   /** `drain.cause`, or `drain.reason` if the runner sent none. Runners may send codes that are unknown here. */
   readonly code: string;
   readonly since: string;
-  /** When the drain ends without any action, or null. */
+  /** When the runner expects the drain to end by itself, or null. */
   readonly until: string | null;
   /** The owner's note. Untrusted. */
   readonly note: string | null;

@@ -16,7 +16,9 @@ export interface QueueRow {
   readonly held: number;
   /** The number of waiting jobs that no connected runner could take, even if it had a free slot. */
   readonly unserved: number;
-  /** The organisation of some of the unserved jobs, or null. */
+  /**
+   * The organisation of the unserved jobs, or null if there are none. If they belong to several, this is one of them.
+   */
   readonly unservedOrg: string | null;
   /** Why the unserved jobs wait, or null. */
   readonly unservedWhy: string | null;
@@ -69,7 +71,10 @@ export interface Machine {
   readonly version: string | null;
   /** Whether the runner gets no work because its version is below the gateway's minimum. */
   readonly isOutdated: boolean;
-  /** The runner's quarantine, or null. It stays set afterwards, while the runner gets one trial job at a time. */
+  /**
+   * The runner's quarantine, or null. It stays set after its `until` time, while the runner gets one trial job at a
+   * time.
+   */
   readonly quarantine: Quarantine<string> | null;
   /** The tasks that the runner offers, or offered when it was last connected. */
   readonly tasks: readonly OfferedTask[];
@@ -140,7 +145,10 @@ export interface Part<T> {
   readonly list: readonly T[];
 }
 
-/** A filtered view of the fleet. `counts` ignores the filter, and its `faulty` runners also count as `draining`. */
+/**
+ * A filtered view of the fleet. `counts` ignores the filter. `counts.faulty` is the number of `draining` runners that
+ * drain because of a fault, such as a full disk.
+ */
 export interface Fleet {
   readonly counts: Readonly<Record<MachineState | 'faulty' | 'waiting' | 'held' | 'slots', number>>;
   readonly queue: Part<QueueRow>;

@@ -34,7 +34,10 @@ export interface JobSummary {
   readonly waiting: Waiting | null;
 }
 
-/** `next` is the cursor of the following page. A search may return a short or empty page before its end. */
+/**
+ * One page of the job list. `next` is the cursor of the following page. A search may return a short or empty page even
+ * though more pages follow.
+ */
 export interface JobPage {
   readonly jobs: readonly JobSummary[];
   readonly next: string | null;

@@ -29,11 +29,17 @@ export interface GatewayLimits {
    * job then ends without it.
    */
   readonly completeAfterCloseMs: number;
-  /** The HTTP request for an op ends this long after its timeoutSec, so that the runner's own `timeout` can arrive. */
+  /**
+   * How much longer than an op's `timeoutSec` the gateway waits for the op's answer, so that the runner's own `timeout`
+   * error can arrive first.
+   */
   readonly opAnswerGraceMs: number;
   /** After a rejection the gateway does not offer the job to the same runner for this long. */
   readonly rejectCooldownMs: number;
-  /** A one-shot job whose lease expires is retried until it has had this many attempts. */
+  /**
+   * The maximum number of attempts of a job without a session (see `oneShotJobTypes`). Such a job is retried if its
+   * lease expires.
+   */
   readonly maxAttempts: number;
   /** The maximum number of concurrent CloudPool jobs of an organisation that has no limit of its own. */
   readonly cloudPoolSlotsPerOrg: number;
@@ -75,7 +81,10 @@ export interface GatewayLimits {
   readonly maxStrangerBytesInAll: number;
   /** An ended job is kept for this time, with its idempotency key. */
   readonly keepJobsMs: number;
-  /** A runner is quarantined when this many different pieces of work fail in a row through its fault. */
+  /**
+   * A runner is quarantined after this many failures in a row that are its own fault. Repeated attempts at the same
+   * work count once.
+   */
   readonly quarantineAfter: number;
   /**
    * The duration of a runner's first quarantine. It doubles each time the runner fails again after a quarantine, up to

@@ -1,6 +1,7 @@
 /**
- * Decides when a runner that keeps failing gets no work. A strike is a failure of the host since its last successful
- * job. A quarantine is computed from the strikes and never stored, so all replicas agree on it, even after a restart.
+ * Decides when a runner that keeps failing gets no work. A strike is a failure that counts towards a runner's
+ * quarantine, until a later job succeeds on that runner. A quarantine is computed from the strikes and never stored, so
+ * all replicas agree on it, even after a restart.
  *
  * The strikes of an offered task are counted separately, and their quarantine applies only to that task.
  */
@@ -30,7 +31,7 @@ export interface Strike {
 export interface Quarantine<Time = number> {
   readonly since: Time;
   readonly until: Time;
-  /** The number of different pieces of work that failed. */
+  /** The number of failures that count towards the quarantine. Those with the same `workId` count once. */
   readonly failures: number;
   readonly code: string;
   readonly message: string;

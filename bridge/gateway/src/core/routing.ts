@@ -3,14 +3,18 @@
  * slot gets only jobs of its target and organisation whose `requires` it meets. The highest priority goes first, then
  * the oldest job.
  *
- * A lane holds the waiting jobs that have the same target, organisation, job type, requirements and avoided runners. A
- * runner matches a lane as a whole, so a claim never has to skip over jobs that no runner of this gateway can take.
+ * A lane holds the waiting jobs that have the same target, organisation, job type, requirements and avoided runners.
+ * The gateway matches its runners against whole lanes, and reads jobs only from the matching ones. It therefore never
+ * scans the lanes that none of its runners can serve.
  */
 import type { Capabilities } from '@reelhost/reelbolt-protocol';
 import { isKeptForTasks, type Requirements, unmetRequirements } from '@reelhost/reelbolt-protocol/requirements';
 import { taskOpOf } from './task-ops.js';
 
-/** Where a job may run. Only the engine moves a job to another target, and only while it is queued. */
+/**
+ * Where a job may run: on a pool worker (`CloudPool`), or on a device of the job's organisation (`OrgRunner`). Only the
+ * engine client changes a job's target, and only while the job is queued.
+ */
 export type Target = 'CloudPool' | 'OrgRunner';
 
 /** A runner's identity, as verified from its hello. */
@@ -22,7 +26,7 @@ export interface RunnerIdentity {
   readonly orgId: string | null;
 }
 
-/** What all jobs of a lane ask for. */
+/** The routing conditions that a group of waiting jobs have in common. */
 export interface Lane {
   readonly id: string;
   readonly target: Target;
@@ -31,13 +35,16 @@ export interface Lane {
   readonly runtimeImageDigest: string | null;
   readonly fontsetVersion: string | null;
   /**
-   * The lane's further routing conditions. Absent if no runner is avoided or slow, and the jobs require nothing besides
-   * the image digest and the font set.
+   * The lane's further routing conditions. Absent if `avoidRunners` and `slowRunners` would be empty, and the jobs
+   * require nothing besides the image digest and the font set.
    */
   readonly needs?: {
     readonly requires: Requirements;
     readonly avoidRunners: readonly string[];
-    /** The runners to which the jobs' specs have repeatedly failed to transfer in time. They still get offers. */
+    /**
+     * The runners whose connection has repeatedly been too slow to receive the `spec` of these jobs in time. Unlike
+     * avoided runners, they are still offered the jobs.
+     */
     readonly slowRunners?: readonly string[];
   };
 }
@@ -118,8 +125,8 @@ export function queueOrder(a: Pick<WaitingJob, 'priority' | 'seq'>, b: Pick<Wait
 
 /**
  * Distributes waiting jobs among runners, preferring the runner with the most free slots. A task's job goes to the
- * runner with the fewest jobs instead, because each host has its own limits for a task. `room` holds each
- * organisation's remaining pool slots.
+ * runner with the fewest jobs instead: each host has its own limits for a task, so free slots do not show how many more
+ * such jobs it can run. `room` holds each organisation's remaining pool slots.
  */
 export function shareOut<T extends Taker>(
   waiting: readonly WaitingJob[],

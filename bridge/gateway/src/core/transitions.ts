@@ -1,9 +1,10 @@
 /**
  * Defines a job's states and the events that change them (specification: Job lifecycle, leases and fencing). Every SQL
- * statement that changes a job's state is generated from this table, so none can allow what the table forbids. An event
- * without an entry changes nothing.
+ * statement that changes a job's state is generated from {@link JOB_TRANSITIONS}, so none can allow what that table
+ * forbids. An event without an entry changes nothing.
  *
- * A job that its engine client reports as failed stops like a cancelled one, but ends as Failed.
+ * If an engine client reports its job as failed, the job goes through the events of a cancellation, but ends as Failed
+ * instead of Cancelled.
  */
 
 /** Job states; the last four are terminal. */
@@ -38,7 +39,7 @@ export const JOB_STATES: readonly JobState[] = [
   'Expired',
 ];
 
-/** The complete table. Other transitions do not exist. */
+/** Maps a job's state and an event to its next state. No other transition is allowed. */
 export const JOB_TRANSITIONS: Readonly<Record<JobState, Readonly<Partial<Record<JobEvent, JobState>>>>> = {
   Queued: { claimed: 'Assigned', cancelledWhileQueued: 'Cancelled' },
   Assigned: {

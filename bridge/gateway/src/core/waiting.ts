@@ -34,16 +34,16 @@ export interface Waiting {
   readonly reason: 'busy' | 'unavailable' | 'avoided' | 'unmet' | 'no_runner';
   readonly message: string;
   /**
-   * The requirements that no runner meets or, if there are none, those that the best match lacks. Null unless `reason`
-   * is `unmet`.
+   * The job's requirements that no runner meets. If every requirement is met by some runner, but no runner meets them
+   * all, it lists those that the closest runner lacks. Null unless `reason` is `unmet`.
    */
   readonly unmet: string | null;
   /** The number of runners that could take the job. */
   readonly runners: number;
   readonly freeSlots: number;
   /**
-   * The number of runners with a free slot that report that the task could start. Set only for a task that some runner
-   * could take.
+   * The number of matching runners that have a free slot and report that they could start the job's task now. Set only
+   * if the job runs a task and `reason` is `busy`.
    */
   readonly readyRunners?: number;
   /** The latest start time among the current jobs of the runners that could take this job. */
@@ -51,8 +51,8 @@ export interface Waiting {
 }
 
 /**
- * The message for a job that waits although a matching runner has a free slot. The gateway does not know why a runner
- * rejects a job, so the message gives a long-lasting cause as an example.
+ * The message for a job that waits although a matching runner has a free slot. The gateway does not know why the runner
+ * rejects the job, so the message names one possible cause that would explain a long wait.
  */
 const HAS_FREE_SLOT =
   'a matching runner has a free slot; a host may decline a job, as it does for 2 minutes after its owner cancels it';
@@ -127,7 +127,10 @@ function whyNoRunner(lane: Lane, candidates: readonly Candidate[]): string {
   return `no host of organisation ${orgId} is connected${otherOrgs}${pool}`;
 }
 
-/** `lacks` has the unmet requirements of each runner. */
+/**
+ * Explains the wait of a job whose requirements no runner meets in full. `lacks` lists, for each runner, the
+ * requirements that it does not meet.
+ */
 function unmetBy(lacks: readonly (readonly string[])[], lane: Lane): Waiting {
   const taskOp = taskOpOf(lane);
   const closest = lacks.reduce((best, one) => (one.length < best.length ? one : best));

@@ -33,9 +33,9 @@ export function defaultRegion(endpoint: string): string {
 }
 
 /**
- * Reads `https://s3.example.com/bucket` and the usual AWS variables.
- * @param credentialsFile replaces the variables for credentials, and may change at any time
- * @throws Error with what is missing
+ * Builds a bucket's options from a URL such as `https://s3.example.com/bucket` and the usual AWS environment variables.
+ * @param credentialsFile a file to read the credentials from, instead of the environment; it may change at any time
+ * @throws Error that says which setting is missing or malformed
  */
 export function bucketOptions(url: string, env: NodeJS.ProcessEnv, credentialsFile?: string): BucketOptions {
   const bucket = /^https?:/i.test(url) && URL.canParse(url) && /^\/([^/]+)\/?$/.exec(new URL(url).pathname)?.[1];
@@ -45,7 +45,8 @@ export function bucketOptions(url: string, env: NodeJS.ProcessEnv, credentialsFi
     );
   }
   const endpoint = new URL(url).origin;
-  // On Amazon's servers, AWS_REGION names the server's region, which need not be the bucket's.
+  // Prefer the region in the endpoint, because on a machine in AWS, AWS_REGION names that machine's region, which need
+  // not be the bucket's.
   const region = amazonRegion(endpoint) || env['AWS_REGION'] || env['AWS_DEFAULT_REGION'] || defaultRegion(endpoint);
   const place = { endpoint, bucket: decodeURIComponent(bucket), region };
   if (credentialsFile !== undefined) {

@@ -21,8 +21,8 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 const COPY_TIMEOUT_FACTOR = 20;
 const RETRY_PAUSES_MS = [500, 2_000, 5_000];
 /**
- * The number of deletes that run in parallel. An engine client removes many objects at once when work with an
- * `executionId` ends: one for each op.
+ * The number of deletes that run in parallel. An engine client deletes many objects at once when it removes its log of
+ * ops, which has one object for each op.
  */
 const DELETES_AT_ONCE = 20;
 /**
@@ -49,7 +49,10 @@ const FIX_BY_CODE = new Map([
   ['ExpiredToken', FIX_OF_EXPIRY],
   ['TokenRefreshRequired', FIX_OF_EXPIRY],
 ]);
-/** The hint for any other 401 or 403, because Garage and R2 have their own codes for a wrong key. */
+/**
+ * The hint for a 401 or 403 whose code is not in `FIX_BY_CODE`. Stores such as Garage and R2 report a wrong key with
+ * codes of their own.
+ */
 const FIX_OF_DENIAL =
   'check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and that the key may list, read and write the bucket';
 
@@ -57,7 +60,8 @@ const FIX_OF_DENIAL =
 export class BucketMisconfigured extends FileError {}
 
 /**
- * The store, or a proxy in front of it, reports that it is unavailable. An engine client retries errors with `isAway`.
+ * The store, or a proxy in front of it, reports that it is unavailable. `isAway` tells an engine client to retry the
+ * call.
  */
 class BucketAway extends FileError {
   readonly isAway = true;
@@ -78,7 +82,8 @@ function refusal(method: string, { status, text, code }: Reply): FileError {
   if (fix !== undefined) return new BucketMisconfigured('store_failed', `${said} (${fix})`);
   if (status === 404) return new FileError('no_such_file', 'the object store has no such object');
   const mayPass = isTransientStoreAnswer(status, text) || PASSING_SERVICE_CODE.test(code);
-  // A 400 without an S3 code may come from a proxy, which says nothing about the store.
+  // Treat a 400 as permanent only if it has an S3 error code. One without a code may come from a proxy, so it does not
+  // show that the store would refuse the request.
   const isLasting = status === 501 || (status === 400 && code !== '' && !mayPass);
   if (isLasting) return new BucketRefused(said);
   return isStoreAway(status) ? new BucketAway('store_failed', said) : new FileError('store_failed', said);

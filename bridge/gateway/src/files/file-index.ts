@@ -1,7 +1,7 @@
 /**
- * Indexes the stored files in a small SQLite database beside their blobs. A row is added only when its blob is complete
- * and flushed, so no reader sees a partial file. Blob names are random, so a key cannot choose a path. Several gateways
- * on one computer may share the folder.
+ * Indexes the stored files in a small SQLite database. A file's contents are in a blob, which is a file on disk with a
+ * random name, so that a client's key never becomes part of a path. A row is added only when its blob is complete and
+ * flushed, so no reader sees a partial file. Several gateways on one computer may share the store's folder.
  */
 import { randomBytes } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
@@ -17,7 +17,7 @@ export interface FileRow extends StoredFile {
   readonly blob: string;
 }
 
-/** All files of one folder. */
+/** The index of the files in one built-in store. */
 export interface FileIndex {
   /** The key that signs URLs. It stays the same as long as the folder exists. */
   readonly secret: Buffer;
@@ -35,7 +35,7 @@ export interface FileIndex {
   /** Lists the evictable files of this kind in the order of their expiry. The query scans the whole index. */
   evictable(kind: Evictable): FileRow[];
   hasBlob(blob: string): boolean;
-  /** All bytes, by organisation. */
+  /** Returns the total size of each organisation's files. */
   bytesByOrg(): Map<string, number>;
   close(): void;
 }

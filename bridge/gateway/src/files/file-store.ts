@@ -11,10 +11,11 @@ export interface StoredFile {
 }
 
 /**
- * Marks a file that its client can produce again. A move removes the mark, and a bucket ignores it.
- * - `cache`: a copy for later. It uses only free space, and other uploads may evict it.
- * - `transit`: a file that its reader waits for. If the store is full, its upload is told to retry. It may be evicted
- *   once it is left unread.
+ * Marks a file that the store may delete to free space, because its client can produce it again. A move removes the
+ * mark, and a bucket ignores it.
+ * - `cache`: a file that is uploaded before it is needed. Its upload evicts nothing, and other uploads may evict it.
+ * - `transit`: a file that a reader is waiting for. If the store is full, the uploader is told to retry. The file may
+ *   be evicted once it has been neither written nor read for a minute.
  */
 export type Evictable = 'cache' | 'transit';
 
@@ -36,11 +37,14 @@ export interface Usage {
   readonly organisations: readonly { readonly orgId: string; readonly bytes: number; readonly maxBytes: number }[];
 }
 
-/** Files by key. Every call may fail with a {@link FileError}. */
+/** Stores files under keys. Every call may fail with a {@link FileError}. */
 export interface FileStore {
   /** Returns a presigned URL. Never log or store it, because anyone who has the URL can use it. */
   presign(order: UrlOrder): Promise<string>;
-  /** At most 1,000 files whose keys begin with `prefix`, in ordinal order, after the key `after`. Only the last page is empty. */
+  /**
+   * Lists at most 1,000 files whose keys begin with `prefix`, in ordinal order, starting after the key `after`. An
+   * empty result means that there are no more files.
+   */
   list(prefix: string, after?: string): Promise<readonly StoredFile[]>;
   /** Gives an object its final key. Whatever had that key is replaced. @throws FileError no_such_file */
   move(from: string, to: string): Promise<void>;
@@ -61,7 +65,10 @@ export function senderRoot(senderId: string): string {
   return `senders/${senderId}/`;
 }
 
-/** Whether a key is where runners leave their results, for the operator or below a {@link senderRoot}. */
+/**
+ * Whether a key is in a `runner-staging/` folder, to which runners upload their results. The operator's is at the top
+ * level, and a sender's is in its {@link senderRoot}.
+ */
 export function isStagingKey(key: string): boolean {
   return /^(?:senders\/[a-z2-9]{16}\/)?runner-staging\//.test(key);
 }
@@ -69,7 +76,7 @@ export function isStagingKey(key: string): boolean {
 /** The maximum number of files on one page of a listing. */
 export const PAGE_FILES = 1_000;
 
-/** A refusal with its HTTP status and a code from a closed set. */
+/** An error of a file store. Its `code` determines the HTTP status of the response. */
 export class FileError extends Error {
   override readonly name = 'FileError';
   readonly retryAfterSec: number | undefined;
@@ -104,8 +111,9 @@ const STATUS = {
 } as const;
 
 /**
- * Checks a key: 1 to 1,024 bytes, no control character or backslash, no empty segment, none of dots alone. Proxies and
- * URL parsers would change such a path. @throws FileError bad_request
+ * Returns `key` if it is valid. A key has 1 to 1,024 bytes. It has no control character, no backslash, and no segment
+ * that is empty, `.` or `..`, because proxies and URL parsers would change such a path.
+ * @throws FileError bad_request
  */
 export function checkKey(key: unknown): string {
   if (typeof key !== 'string' || !isKey(key)) {
@@ -119,7 +127,10 @@ export function isKey(key: string): boolean {
   return key.split('/').every((segment) => !/^\.{0,2}$/.test(segment));
 }
 
-/** The path of a key in a URL, escaped as SigV4 signs it. Garage checks the signature against the path as sent. */
+/**
+ * Escapes a key for a URL's path exactly as SigV4 does for signing. Any other escaping would fail on the Garage object
+ * store, which checks the signature against the path as it was sent.
+ */
 export function keyPath(key: string): string {
   const escaped = key.split('/').map(encodeURIComponent).join('/');
   return escaped.replace(/[!'()*]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`);

@@ -18,11 +18,14 @@ import { type TransferOptions, Transfers } from './transfers.js';
 export interface LocalFilesOptions extends Partial<TransferOptions> {
   /** The directory in which the store creates its `files` folder. */
   readonly stateDir: string;
-  /** The gateway as its runners reach it, for example `https://gateway.example.com`. It is read for each new URL. */
+  /**
+   * Returns the URL at which runners reach the gateway, for example `https://gateway.example.com`. It is called for
+   * each URL that the store signs.
+   */
   readonly publicUrl: () => string;
 }
 
-/** The built-in store with its HTTP side. */
+/** The built-in file store, which also serves the uploads and downloads of its signed URLs. */
 export interface LocalFiles extends FileStore {
   /** Serves a GET or PUT of a signed URL. Returns false, and does nothing, if the path is not below `/files/`. */
   readonly handle: Transfers['handle'];
@@ -37,7 +40,8 @@ export interface LocalFiles extends FileStore {
 const DEFAULT_MAX_BYTES = 4 * 1024 ** 3;
 const SWEEP_MS = 10 * 60_000;
 /**
- * A blob that is not in the file index counts as an upload in progress, until it has not been written for this long.
+ * The sweep removes a blob that is not in the file index once it has not been written for this long. Until then, it may
+ * belong to an upload in progress.
  */
 const ORPHAN_MS = 60 * 60_000;
 
@@ -75,7 +79,8 @@ export function openLocalFiles(options: LocalFilesOptions): LocalFiles {
     try {
       sweep();
     } catch {
-      // A full or failing disk must not end the gateway. Its uploads report the fault, and the next sweep catches up.
+      // Ignore the error, so that a full or failing disk does not crash the gateway. Failed uploads report the disk's
+      // problem, and the next sweep removes what this one missed.
     }
   }, SWEEP_MS).unref();
   return {

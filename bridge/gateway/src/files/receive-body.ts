@@ -11,9 +11,9 @@ import { FileError } from './file-store.js';
 const FLUSH_EVERY_BYTES = 32 * 1024 ** 2;
 
 /**
- * Writes `bytes` bytes, flushes them and returns their SHA-256. The timeout `stalledAfterMs` applies only while waiting
- * for the client, and the socket has no timeout when this returns. After a disk error the request can still be
- * answered.
+ * Writes the request's body, which must be `bytes` long, to `file`, flushes it and returns its SHA-256. The timeout
+ * `stalledAfterMs` applies only while waiting for the client, and the socket has no timeout when this returns. A disk
+ * error leaves the connection open, so the caller can still respond.
  * @throws if the disk fails, or the connection breaks before the last byte
  */
 export async function receiveBody(
@@ -28,7 +28,8 @@ export async function receiveBody(
   let flushedBytes = 0;
   let flush = Promise.resolve();
   socket.setTimeout(stalledAfterMs);
-  // By default, leaving the loop destroys the request and sets its `socket` to null.
+  // Keep the request open if a disk error leaves the loop, so that the caller can respond. By default, the iterator
+  // would destroy the request and set its `socket` to null.
   for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
     socket.setTimeout(0);
     hash.update(chunk);

@@ -1,8 +1,8 @@
 /**
  * Decides whether an upload fits into the built-in store, and what may be evicted for it.
  *
- * A client that can produce a file again marks it as evictable. Such files never block the store: neither the
- * inputs of a long queue nor what a killed client left behind.
+ * A client marks a file as evictable if it can produce the file again. This keeps the inputs of a long queue, or the
+ * files that a killed client left behind, from taking the space that other uploads need.
  */
 import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,8 +22,8 @@ export interface RoomOptions {
 }
 
 /**
- * Bytes that count towards an organisation's quota besides its stored files. Negative for a file that is being
- * replaced.
+ * Bytes that are added to the size of an organisation's stored files when its quota is checked: the size of a running
+ * upload, or the negative size of a file that an upload replaces.
  */
 export interface Claim {
   readonly org: string;
@@ -42,8 +42,8 @@ export class Room {
   ) {}
 
   /**
-   * Returns the usage and limits. An organisation may fill only a share of what the others leave, so that space remains
-   * for the next one.
+   * Returns the store's usage and limits. An organisation may fill only the fraction `orgShare` of the space that the
+   * other organisations do not use, so that some always remains for another one.
    */
   usage(claims: Iterable<Claim>): Usage {
     const { maxTotalBytes, spareDiskBytes } = this.options;
@@ -61,7 +61,8 @@ export class Room {
   }
 
   /**
-   * Admits an upload, and evicts files only if that makes it fit. `running` must include `upload`.
+   * Checks that an upload fits into the store, and evicts files to free space if necessary. It evicts nothing if the
+   * upload would still not fit. `running` lists the uploads in progress, and must include `upload`.
    * @throws FileError store_full, org_store_full
    */
   admit({ key, evictable }: Grant, upload: Claim, running: Iterable<Claim>, isRead: (key: string) => boolean): void {

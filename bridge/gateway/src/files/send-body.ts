@@ -1,6 +1,6 @@
 /**
- * Sends a stored file through one buffer. A read stream would allocate each piece, and collecting those costs the
- * gateway as much CPU time as the transfer.
+ * Sends a stored file through one reused buffer. A read stream would allocate a buffer for each read, and their garbage
+ * collection costs the gateway as much CPU time as the transfer.
  */
 import type { FileHandle } from 'node:fs/promises';
 import type { ServerResponse } from 'node:http';

@@ -1,12 +1,13 @@
 /**
  * Serves the GET and PUT requests of signed URLs. Anybody may send such a request.
  *
- * Order of a PUT: signature → length against the URL's limit, the quota and the disk → bytes into a blob, hashed on the
- * way → flush blob and folder → row in the index → answer. If the connection breaks, the blob is removed, so half an
- * upload never appears. A second PUT of a key ends the first one, so a URL can hold the space of one file at most.
+ * For a PUT, the store verifies the signature, and checks the length against the URL's limit, the quota and the free
+ * disk space. It then writes and hashes the blob, flushes the blob and its folder, adds the row to the index, and
+ * responds. If the connection breaks, the blob is removed, so a partial upload never appears. A second PUT of a key
+ * aborts the first one, so one URL cannot reserve space for more than one file.
  *
- * A file is always sent as a download of unknown type. Otherwise a runner could publish a page that runs its script
- * with the rights of the gateway's own pages.
+ * A file is always sent as a download of unknown type. Otherwise a runner could upload an HTML page whose script a
+ * browser would run with the rights of the gateway's own pages.
  */
 import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
@@ -26,13 +27,16 @@ import { type Grant, grantOf } from './signed-url.js';
 export interface TransferOptions {
   /** Unix milliseconds. */
   readonly now: () => number;
-  /** A file is removed this long after its upload. Default 7 days. */
+  /**
+   * A file is removed this long after its upload or its last move. Default 7 days. Evictable files and those in
+   * `runner-staging/` may be removed sooner.
+   */
   readonly lifeSec: number;
   /** The maximum size of all files together. Default 100 GiB. An upload beyond it fails with `store_full`. */
   readonly maxTotalBytes: number;
   /**
-   * The part of the store that one organisation may fill while it is alone, from 0 to 1. Default 0.8. An upload beyond
-   * it fails with `org_store_full`.
+   * The fraction, from 0 to 1, that one organisation may fill of the space that the other organisations do not use.
+   * Default 0.8. An upload beyond it fails with `org_store_full`.
    */
   readonly orgShare: number;
   /** This much of the disk stays free. Default 1 GiB. */
@@ -43,13 +47,19 @@ export interface TransferOptions {
   readonly onDiskFailure: (error: unknown) => void;
 }
 
-/** The lifetime of a runner's staged result. An engine collects it at once, and no session lasts longer than this. */
+/**
+ * The lifetime of a result that a runner has uploaded to `runner-staging/`. This is enough, because an engine client
+ * collects the result at once, and no session lasts longer.
+ */
 const STAGED_LIFE_SEC = 4 * 3600;
 /** The lifetime of an evictable file, which is long enough for an overnight queue. */
 const EVICTABLE_LIFE_SEC = 24 * 3600;
 /** The maximum number of simultaneous GETs of one URL. Each runner has its own URL, so none can block the others. */
 const MAX_READERS = 64;
-/** How long a refused upload may go on, so that its client can read the answer. */
+/**
+ * How long the gateway keeps reading and discarding a refused upload before it closes the connection, so that the
+ * client can read the error response.
+ */
 const LINGER_MS = 2_000;
 
 /** One upload in progress. */
@@ -59,7 +69,7 @@ interface Upload {
   readonly request: IncomingMessage;
 }
 
-/** The HTTP side of the built-in store. */
+/** Serves the uploads and downloads of the built-in store. */
 export class Transfers {
   readonly #uploads = new Map<string, Upload>();
   readonly #readers = new Map<string, number>();
@@ -121,7 +131,8 @@ export class Transfers {
       lifeSec,
       isStaged ? STAGED_LIFE_SEC : grant.evictable !== undefined ? EVICTABLE_LIFE_SEC : lifeSec,
     );
-    // Limit the upload's duration, or a runner that sends a byte a minute would reserve its file's space for ever.
+    // Limit the duration of an upload to `runner-staging/`. Otherwise a runner that sends a byte a minute would reserve
+    // its file's space for ever.
     const late = isStaged ? setTimeout(() => request.socket.destroy(), life * 1_000) : undefined;
     const upload: Upload = { org: grant.orgId, bytes, request };
     this.#uploads.get(key)?.request.socket.destroy();
@@ -157,7 +168,10 @@ export class Transfers {
     this.#unlisted.delete(path);
   }
 
-  /** How full the store is. Running uploads count with their whole length, and `replaced` does not count. */
+  /**
+   * Returns how full the store is. Uploads in progress count with their full length. The size of `replaced`, a file
+   * that is about to be overwritten, is subtracted.
+   */
   async usage(replaced?: { readonly org: string; readonly bytes: number }): Promise<Usage> {
     const freed = replaced === undefined ? [] : [{ org: replaced.org, bytes: -replaced.bytes }];
     return this.#room.usage([...this.#uploads.values(), ...freed]);
@@ -202,7 +216,8 @@ export class Transfers {
       const left = (this.#readers.get(url) ?? 1) - 1;
       if (left === 0) this.#readers.delete(url);
       else this.#readers.set(url, left);
-      // Mark the file as used even after a broken download, because the reader comes back for the rest.
+      // Mark the file as used, which delays the eviction of a `transit` file. Do so even after a broken download,
+      // because the reader will request the rest.
       await this.#markUsed(row.blob);
       this.#reads.delete(request);
     }
@@ -214,7 +229,10 @@ export class Transfers {
   }
 }
 
-/** Reads If-None-Match. A proxy that compresses may have marked the ETag as weak. */
+/**
+ * Whether an If-None-Match header matches `etag`. The weak form (`W/`) matches too, because a proxy that compresses
+ * responses may have marked the ETag as weak.
+ */
 function namesEtag(header: string | undefined, etag: string): boolean {
   return header?.split(',').some((each) => ['*', etag, `W/${etag}`].includes(each.trim())) === true;
 }

@@ -23,7 +23,10 @@ const URLS = /[a-z][a-z0-9+.-]{0,20}:\\?\/\\?\/[^\s"'<>]*/gi;
 const COLOURS = /(?![\n\r\t])\p{Cc}\[[\d;]{0,32}m/gu;
 const UNPRINTABLE = /(?![\n\t])[\p{Cc}\p{Cs}]/gu;
 
-/** The failure in the answer to an op, if any. A program that failed has answered `ok`, with its exit code. */
+/**
+ * Returns the failure in the answer to an op, if any. An `ok` answer is a failure too if its program's exit code is not
+ * 0.
+ */
 export function failureOfOp(op: string, answer: OpAnswer): NewFailure | undefined {
   if (!answer.ok) {
     const { code, message } = answer.error;

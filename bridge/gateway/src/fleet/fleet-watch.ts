@@ -1,7 +1,7 @@
 /**
  * Caches the fleet's snapshot. All viewers share one, which is built on demand and kept for at least a second, unless
- * something is changed here. The other replicas are asked for their runners' live state. A replica that does not answer
- * in time is skipped, because the database has nearly the same data.
+ * {@link FleetWatch.changed} discards it. To build it, the gateway requests the live state of the other replicas'
+ * runners. A replica that does not answer in time is skipped, because the database has nearly the same data.
  */
 
 import type { Context } from '../context.js';
@@ -16,8 +16,8 @@ import { type RunnerView, runnersView } from './views.js';
 
 const KEPT_MS = 1_000;
 /**
- * The maximum share of the time spent on building snapshots. A large fleet is slow to read, and anybody may request the
- * metrics.
+ * The maximum fraction of the gateway's time that is spent on building snapshots: the longer one takes to build, the
+ * longer it is cached. This limits the load, because a large fleet is slow to read and anybody may request the metrics.
  */
 const MOST_OF_TIME = 0.1;
 const ANSWER_WITHIN_MS = 800;
@@ -73,7 +73,8 @@ export class FleetWatch {
       runnerKey: op.runnerKey ?? '',
       at: new Date(op.failedAt).toISOString(),
     }));
-    // A runner that has just moved may be in two lists. The later connection counts.
+    // Sort by connection time, so that the later connection wins if two replicas list a runner that has just moved
+    // between them.
     live.sort((a, b) => Date.parse(a.connectedAt ?? '') - Date.parse(b.connectedAt ?? ''));
     const jobs = failedOps.map(({ jobId }) => jobId);
     const rows = await store.fleet.read(now, jobs);

@@ -1,6 +1,7 @@
 /**
- * Records failures and successes, and applies the resulting quarantines to the runners connected here. It caches the
- * strikes, so that a healthy fleet pays no statement per job.
+ * Records failures and successes, and applies the resulting quarantines to the runners connected to this replica. It
+ * caches the strikes (the failures that count towards a quarantine), so that in a healthy fleet a job's success needs
+ * no extra database query.
  */
 import type { Context } from '../context.js';
 import { type Quarantine, quarantineOf, type Strike, slotLimitOf } from '../core/quarantine.js';
@@ -83,7 +84,8 @@ export class Health {
     this.#reads += 1;
     const read = this.#reads;
     const strikes = await store.failures.strikes();
-    // Discard a stale result, because reads use several connections and can overtake each other.
+    // Discard this result if a later read has already been applied. Reads use several database connections, so they can
+    // finish out of order.
     if (read < this.#appliedRead) return;
     const quarantines = new Map<string, Quarantine>();
     const ofTasks = new Map<string, Map<string, Quarantine>>();
@@ -117,7 +119,7 @@ export class Health {
 
 interface Group {
   readonly runner: string;
-  /** Undefined for the strikes of the whole host. */
+  /** The op of the task that the strikes belong to, or undefined if they count against the whole host. */
   readonly op: string | undefined;
   readonly own: Strike[];
 }

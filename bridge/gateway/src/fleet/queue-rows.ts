@@ -1,4 +1,7 @@
-/** Sums the lanes into the rows of the queue, once by job type and once by task. */
+/**
+ * Builds the queue's rows for the fleet's snapshot. It adds up the job counts of the lanes (see `core/routing.ts`),
+ * once by job type and once by task.
+ */
 import type { QueueRow, TaskQueueRow } from '../core/fleet.js';
 import { fitsLane } from '../core/routing.js';
 import { taskOf } from '../core/task-ops.js';
