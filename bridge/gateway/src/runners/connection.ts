@@ -44,13 +44,13 @@ export interface Surroundings {
 export interface Stranger {
   /** The host name that the client dialled. */
   readonly host: string;
-  /** Called once the client has authenticated. */
+  /** Called when the client is welcomed. */
   readonly known: () => void;
 }
 
 /** The gateway stops reading when `MANY_FRAMES` frames are queued, and resumes at `FEW_FRAMES`. */
 const [MANY_FRAMES, FEW_FRAMES] = [64, 16];
-/** If a peer does not answer the close frame, its socket is cut. */
+/** How long a peer has to answer the close frame before its socket is destroyed. */
 const CLOSE_WITHIN_MS = 5_000;
 /**
  * How often the outbox checks whether a queued request may be sent. It must poll, because that depends on whether a
@@ -69,7 +69,7 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
   /** Resolves when all heartbeats so far have been answered. */
   answers = NOTHING;
   lateAnswers = 0;
-  /** Messages about jobs that wait for the database. */
+  /** The job messages that are waiting for the database to become available again. */
   readonly late: Buffer[] = [];
   /** The ids of the jobs whose `complete` or `fail` is in `late`. */
   lateEnds = NO_ENDS;
@@ -98,8 +98,8 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
   /** When all the runner's leases were last renewed, by the answer to a heartbeat or by the offer of its only job. */
   #renewedAt = Number.NEGATIVE_INFINITY;
   /**
-   * The number of the first frame after the latest pong. The next large request waits until the frames before it are
-   * handled, because they may be heartbeats, whose answers must be sent first.
+   * How many frames had been received when a pong last acknowledged a large request. The next large request waits until
+   * those frames are handled, because they may be heartbeats, whose answers must be sent first.
    */
   #frameAfterReceipt = 0;
   #isFlushPlanned = false;
@@ -148,7 +148,8 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
   }
 
   /**
-   * Adds a message to the backlog until {@link letGo}, and stops reading from the runner if the backlog is too large.
+   * Adds a message's size to the backlog, and stops reading from the runner if the backlog is too large. Call
+   * {@link letGo} once the message is processed.
    */
   keep(bytes: number): void {
     this.#waitingBytes += bytes;
@@ -247,7 +248,7 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
     return true;
   }
 
-  /** Tells the runner when {@link isPaused} has changed. Call it only after the welcome was sent. */
+  /** Sends `pause` to the runner if {@link isPaused} has changed. Call it only after the welcome was sent. */
   announcePause(): void {
     if (this.#isPauseAnnounced === this.isPaused) return;
     this.#isPauseAnnounced = this.isPaused;
@@ -281,7 +282,7 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
     this.#over(code);
   }
 
-  /** Ends the connection at once, like a killed process. */
+  /** Drops the connection at once, without a close frame, as if the gateway's process had been killed. */
   cut(): void {
     this.channel.cut();
   }
@@ -366,8 +367,8 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
   }
 
   /**
-   * Ends a connection whose channel has closed, once its frames are handled and the ends of its jobs are stored. A
-   * runner may disconnect right after its last message.
+   * Ends a connection whose channel has closed, but only once its frames are handled and every `complete` or `fail` is
+   * stored, because a runner may disconnect right after its last message.
    */
   #endIfDone(): void {
     if (this.#closedWith !== undefined && !this.#isHandling && this.lateEnds.length === 0) this.#over(this.#closedWith);

@@ -1,8 +1,8 @@
 /**
  * Handles the messages of a welcomed runner. Messages about the runner itself (heartbeat, ready, drain, bye) are
  * trusted. Messages about a job are fenced first: with a stale epoch, an invalid token or another runner's job they
- * change nothing, and the runner is told to stop (specification: Fencing). The guard of each database write makes the
- * final decision.
+ * change nothing, and the runner is told to stop (specification: Fencing). That check uses in-memory state, which may
+ * be stale, so each database write checks the epoch and the lease again (`GUARD` in `store/rows.ts`).
  */
 import { safeLine } from '@reelhost/daemon/log-output';
 import { CLOSE_CODES, type RunnerMessage, readInbound } from '@reelhost/reelbolt-protocol';
@@ -31,14 +31,20 @@ type Heartbeat = Extract<RunnerMessage, { readonly type: 'heartbeat' }>['payload
 /** A message about a job. All of them carry the epoch and the token. */
 type Fenced = Extract<RunnerMessage, { readonly payload: { readonly jobToken: string } }>;
 
-/** How many more jobs than slots a runner may list, because it may not know yet that some have ended. */
+/**
+ * How many jobs beyond its number of slots a runner may list as running in a hello or heartbeat. It may not know yet
+ * that some of them have ended.
+ */
 export const SPARE_JOBS = 100;
 
 /** The maximum stored length of the result, and of the metrics, that a runner reports for a job. */
 const LONGEST_CLAIM = 65_536;
 const LONGEST_REASON = 4_096;
 
-/** The gateway pauses a runner's messages when this many job messages, or heartbeats, wait for the database. */
+/**
+ * The gateway stops handling a runner's messages while this many of its job messages, or this many of its heartbeats,
+ * are waiting for the database.
+ */
 const MOST_LATE = 64;
 
 interface ConversationParts extends Context {
@@ -113,12 +119,12 @@ export class Conversation {
   }
 
   /**
-   * Answers a heartbeat, in order, once its leases are renewed. The answer acknowledges the runner's earlier messages,
-   * which the runner then forgets.
+   * Answers a heartbeat once its leases are renewed and all earlier heartbeats are answered. The answer acknowledges
+   * the runner's earlier messages, which the runner then forgets.
    *
-   * During a database outage, a job's `complete` or `fail` waits. A runner that lists such jobs in `ended` is answered
-   * anyway, and told to keep their messages. Other runners wait for the answer, and lose their other jobs if that takes
-   * too long.
+   * During a database outage, a job's `complete` or `fail` may not be stored yet. If the heartbeat lists all such jobs
+   * in `ended`, it is answered anyway, and the answer's `unsettled` tells the runner to keep those messages. Otherwise
+   * the answer waits until they are stored, and the runner loses its other jobs if that takes too long.
    */
   #heartbeat(connection: Connection, beat: Heartbeat): Promise<void> | undefined {
     const { clock, renewals } = this.parts;
@@ -288,7 +294,8 @@ export class Conversation {
     jobsInHand.left(expired);
     log('info', 'message.fenced', { jobId, type, why: flaw ?? `the job is ${job?.state ?? 'unknown'}` });
     if (flaw === undefined) jobsInHand.lose(connection, jobId);
-    // The runner has already stopped this job, so another cancel would only bring the same answer.
+    // Send no cancel in reply to a `complete` with the outcome `cancelled`. The runner has already stopped the job, and
+    // would only send the same message again.
     if (type === 'complete' && payload.outcome === 'cancelled') return;
     // Send no cancel if the job has already ended under this epoch, because a runner may send `complete` or `fail`
     // twice.
@@ -297,7 +304,10 @@ export class Conversation {
   }
 }
 
-/** Serializes a runner's result or metrics, and omits oversized ones, because they stay in the database for months. */
+/**
+ * Serializes a runner's result or metrics. An oversized value is replaced by a short note, because it would stay in the
+ * database for months.
+ */
 function claimText(claim: object | undefined): string | undefined {
   const text = JSON.stringify(claim);
   if (text === undefined || text.length <= LONGEST_CLAIM) return text;

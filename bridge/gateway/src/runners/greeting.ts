@@ -30,7 +30,7 @@ import { SPARE_JOBS } from './conversation.js';
 import type { Runners } from './runners.js';
 
 const MINUTE_MS = 60_000;
-/** A runner offers at most this many slots. */
+/** The maximum number of slots of one runner. A higher number in a hello is reduced to this. */
 const MOST_SLOTS = 1_000;
 const MOST_OFFERS = 256;
 /**
@@ -118,8 +118,9 @@ export class Greeter {
       log('warn', 'runner.shared_key', { runnerId: identity.runnerId });
       await store.links.noteSharedKey(identity.key, clock.now());
     }
-    // Read the number of the runner's latest connection before checking the hello's age. The age check detects a stall
-    // of this process up to here, and `links.open` uses the number to detect a reconnect during a later stall.
+    // Read the number of the runner's latest connection before checking the hello's age, so that a stall of this
+    // process cannot make an old hello replace a newer connection. The age check catches a stall before this read.
+    // After a later stall, `links.open` refuses the hello if the number has changed.
     const replaces = await store.links.latest(identity.key);
     if (clock.now() - connection.openedAt > limits.helloWithinMs) {
       // The hello is too old, so this process must have stalled. The runner has probably connected to another gateway
@@ -181,7 +182,8 @@ export class Greeter {
     const kept = jobs
       .filter((job, at): job is Job => job?.runnerKey === identity.key && job.leaseEpoch === running[at]?.leaseEpoch)
       .filter((job) => job.finishedAt === null && job.cancelReason === null);
-    // Apply the dial rate limit only to devices, because `#admit` has already counted a pool worker's hello.
+    // Apply the dial rate limit only to devices, because `#admit` has already counted a pool worker's hello. For a
+    // device, `#admit` failed before counting, when it tried to store the nonce.
     if (kept.length === 0 || connection.isOver || (auth.kind !== 'pool' && this.#tooOften(identity.key))) return false;
     connection.isPaused = true;
     connection.welcome({ identity, capabilities, link: 0, since: now, poolCredential: undefined, isOutdated: false });
@@ -271,7 +273,8 @@ function speaksOurVersion(text: string): boolean {
 /** Returns why a well-formed hello is invalid, or undefined if it is valid. */
 function flawOf({ auth, capabilities, running = [] }: Hello): string | undefined {
   const { container, jobTypes, runtimeImageDigest, slots } = capabilities;
-  // Without a container runtime no runner can do workspace sessions (specification: Capabilities, rules).
+  // A runner without a container runtime must not offer workspace sessions or name a runtime image (specification:
+  // Capabilities, rules).
   const canContain = container !== 'none' || (runtimeImageDigest === null && !jobTypes.includes(CONTAINER_JOB_TYPE));
   if (!canContain) return 'the capabilities contradict each other';
   if (JSON.stringify(capabilities).length > LONGEST_CAPABILITIES) return 'the capabilities are too long';

@@ -1,6 +1,7 @@
 /**
- * Paces the large requests to one runner. The runner receives no lease renewal while such a request is in transit, so
- * the request starts only when all heartbeats have been answered and the last one is recent.
+ * Paces the large requests (`assign` and `op.request`) to one runner. A heartbeat's answer, which renews the runner's
+ * leases, cannot overtake a request in transit. So a large request starts only when all heartbeats have been answered
+ * and the last one is recent.
  */
 import { type GatewayDraft, RawJson } from '@reelhost/reelbolt-protocol';
 import { LARGE_MESSAGE_BYTES, SendQueue } from '@reelhost/reelbolt-protocol/internal';
@@ -130,9 +131,9 @@ export class Outbox {
   }
 
   /**
-   * Reports how much time was wasted on the request in transit, when its connection closes or its offer ends. The time
-   * after the runner's last message does not count, because the request may have arrived and its acknowledgement been
-   * lost.
+   * Passes the time spent on the request in transit to its `interrupted` callback. Called when the connection closes,
+   * or when the request is an offer that has ended. The time after the runner's last message does not count, because
+   * the request may have arrived and its acknowledgement been lost.
    */
   interrupt(lastSeenAt: number): void {
     const { crossing } = this.#queue;

@@ -32,7 +32,10 @@ export interface Held {
   isCancelled: boolean;
   /** The latest progress as JSON text, which the next lease renewal stores. */
   progress: string | undefined;
-  /** The op of the job's task. Undefined if the job runs no task, or was resumed from an earlier connection. */
+  /**
+   * The op name, `task.NAME`, of the task that the job runs. Undefined if the job runs no task, or was resumed from an
+   * earlier connection.
+   */
   readonly taskOp?: string | undefined;
   /** The op that ended last, and the progress at that moment. */
   answered?: { readonly opId: string; readonly progress: string | undefined };
@@ -52,11 +55,17 @@ export abstract class RunnerSlots {
   isDraining = false;
   /** The runner's latest `drain`. */
   drain: Drain | undefined;
-  /** The operator paused this runner. It gets no `drain`, which would end a pool worker for good. */
+  /**
+   * Whether the operator has paused this runner. The gateway sends it `pause` and not `drain`, because a `drain` would
+   * make a pool worker exit.
+   */
   isPaused = false;
   /** The maximum number of jobs: 0 during a quarantine, then 1 until a job succeeds, and otherwise undefined. */
   slotLimit: number | undefined;
-  /** The tasks that could not start now. Undefined if the runner does not report them. */
+  /**
+   * The ops (`task.NAME`) of the tasks that the runner cannot start at the moment. Undefined if the runner does not
+   * report them.
+   */
   blockedOps: readonly string[] | undefined;
   saidBye = false;
 

@@ -1,6 +1,7 @@
 /**
- * Tracks this gateway's connected runners and their jobs. This in-memory state may lag behind the database, so it
- * decides nothing about a job: a stale write changes nothing in the database, and the job is then dropped here.
+ * Tracks this gateway's connected runners and their jobs in memory. This state may lag behind the database, which alone
+ * decides who holds a job. If a job has been lost meanwhile, the next write about it changes no row, and the job is
+ * then removed from this state.
  */
 
 import type { Connection, Held } from './connection.js';
@@ -105,7 +106,10 @@ export class Runners {
     this.#bySession.delete(sessionId);
   }
 
-  /** Removes a job from its runner, and returns the removed entry. With `of`, only that connection can lose the job. */
+  /**
+   * Removes a job from its runner, and returns the removed entry. If `of` is given, the job is removed only from that
+   * connection, and stays with any other that holds it now.
+   */
   drop(jobId: string, of?: Connection): InHand | undefined {
     const inHand = this.#byJob.get(jobId);
     of?.drop(jobId);

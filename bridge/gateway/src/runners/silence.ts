@@ -1,6 +1,6 @@
 /**
- * Closes connections that are silent for too long. They share one timer, because a gateway has thousands, and most send
- * again long before their deadline.
+ * Closes connections that are silent for too long. All connections share one timer, because a gateway has thousands of
+ * them, and most send their next message long before their deadline.
  */
 import type { GatewayClock } from '../clock.js';
 

@@ -1,10 +1,10 @@
 /**
- * Serves the internal API to senders. {@link SENDER_ROUTES} opens routes one by one, and every other request is
- * refused, so a new route of the operator stays closed until it is added here.
+ * Serves the internal API to senders. Only the routes in {@link SENDER_ROUTES} are allowed, so a route that is added to
+ * the internal API stays closed to senders until it is listed there.
  *
- * Each sender has its own namespace, which it never sees. The gateway stores its execution ids as `<id>@<senderId>`,
- * its idempotency keys hashed with its id, and its files as sender-files.ts says. So all rules that compare these
- * names, such as one open session for an execution, hold within a sender.
+ * Each sender has its own namespace, which is hidden from it. The gateway stores the sender's execution ids as
+ * `<id>@<senderId>`, hashes its idempotency keys together with its id, and keeps its files below `senders/<senderId>/`.
+ * So rules that compare these names, such as "an execution has only one open session", apply to each sender separately.
  */
 import { hash } from 'node:crypto';
 import { memberSpan } from '@reelhost/reelbolt-protocol/internal';
@@ -71,7 +71,8 @@ async function create({ parts, request, sender }: Call): Promise<HttpAnswer> {
   const { executionId, idempotencyKey } = job;
   Object.assign(job, {
     executionId: storedExecutionId(executionId, sender),
-    // This key cannot equal that of an operator's job, because only the text hashed for those keys contains a `|`.
+    // This key cannot collide with the key of an operator's job, because that is the hash of a text with `|` in it (see
+    // `idempotencyKeyOf`), and the text hashed here has none.
     idempotencyKey: hash('sha256', `${sender.id}:${idempotencyKey}`),
     spec: storedSpec(job.spec, sender),
     senderId: sender.id,
@@ -95,14 +96,15 @@ async function onOwnJob({ parts, request, path, sender, id }: Call): Promise<Htt
   if (!(await isOwn(sender, `jobs/${id}`, () => parts.store.senders.hasJob(sender.id, id)))) throw noSuchJob();
   const { status, text } = await internalRoute(parts, request, path);
   const job = JSON.parse(text) as { cancel?: { why: string } | null };
-  // Report the revocation even if the request was waiting when it happened, or this replica has not learned of it yet.
+  // Report the sender's revocation if it has cancelled this job. The token check misses a revocation that happened
+  // while this request was waiting, or that this replica has not learned of yet.
   if (job.cancel?.why === SENDER_REVOKED) throw revokedError(sender);
   return json(status, withOwnNames(job, sender));
 }
 
 /**
- * Runs an op in the sender's own session. This is the only ownership check, because a forwarded op carries the internal
- * token.
+ * Runs an op in a session, after checking that the session belongs to the sender. If the op is forwarded to another
+ * replica, that one cannot repeat the check, because the forwarded request carries the gateway's internal token.
  */
 async function onOwnSession({ parts, request, path, sender, id }: Call): Promise<HttpAnswer> {
   if (!(await isOwn(sender, `sessions/${id}`, () => parts.store.senders.hasSession(sender.id, id))))
@@ -139,7 +141,10 @@ async function runners({ parts, request: { query }, sender }: Call): Promise<Htt
   return json(200, { online: found.length, runners: found });
 }
 
-/** Lists when the sender's runners disconnected, so that an engine client can wait for one that has just left. */
+/**
+ * Lists the disconnected runners that could serve the sender, each with the time at which it left, so that an engine
+ * client can wait for one that has just left.
+ */
 async function absentRunners({ parts: { fleet, clock }, sender }: Call): Promise<HttpAnswer> {
   const absent = (await fleet.now()).machines
     .filter(({ state, orgId }) => state === 'away' && (orgId ?? sender.orgId) === sender.orgId)

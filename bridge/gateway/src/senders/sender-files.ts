@@ -15,7 +15,8 @@ export function filesOf(store: FileStore, { id, orgId }: Sender): FileStore {
   return {
     presign: (order) => store.presign({ ...order, key: inside(order.key), orgId }),
     list: async (prefix, after = '') => {
-      // Do not pass on an invalid prefix. No key has one, but a bucket that keeps plain files might follow its `..`.
+      // Return no files for an invalid prefix, without asking the store. No key can start with such a prefix, and a
+      // bucket server that stores plain files might follow a `..` in it out of the sender's folder.
       if (!isKey(`${root}${prefix}x`)) return [];
       const files = await store.list(root + prefix, after === '' ? '' : root + after);
       return files.map((file) => ({ ...file, key: file.key.slice(root.length) }));

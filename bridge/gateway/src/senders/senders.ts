@@ -20,7 +20,8 @@ export interface Caller extends Sender {
   readonly tokenHash: string;
   readonly checkedAt: number;
   /**
-   * The paths of the jobs and sessions that are known to belong to the sender. Each new check of the token resets them.
+   * A cache of the jobs and sessions that are known to belong to the sender, as `jobs/<id>` and `sessions/<id>`. It
+   * starts empty whenever the token is checked against the database.
    */
   readonly owned: Set<string>;
 }
@@ -67,8 +68,8 @@ export class Senders {
   }
 
   /**
-   * Polls the revocations of all replicas, and cancels those senders' jobs, including any that a replica accepted
-   * before it learned of the revocation.
+   * Reads the revoked senders from the database, and cancels their jobs, including any that a replica accepted before
+   * it learned of the revocation.
    * @throws {DatabaseAway}
    */
   async look(): Promise<void> {
@@ -78,7 +79,8 @@ export class Senders {
   }
 
   /**
-   * Cancels a sender's jobs. The reason is `user`, because `revoked` would tell a runner that it was revoked itself.
+   * Cancels a revoked sender's jobs. The cancel's reason is `user`, because the reason `revoked` would tell the runner
+   * that the runner itself was revoked.
    */
   async #cancelJobs(id: string): Promise<void> {
     const { store, clock, limits, jobsInHand } = this.parts;

@@ -46,8 +46,8 @@ export class Availability {
   }
 
   /**
-   * Whether this process has just been stalled. This does not wait for the next maintenance run to notice, because
-   * after a stall the runners' messages may be handled before that run.
+   * Whether this process has just been stalled. It is computed from the clock instead of being set by
+   * {@link noteRound}, because after a stall the runners' messages may be handled before the next maintenance round.
    */
   get #wasStalled(): boolean {
     return this.clock.now() - this.#lastRoundAt > STALL_MS;
@@ -73,8 +73,8 @@ export class Availability {
   }
 
   /**
-   * Whether another process holds SQLite's write lock. No other gateway can then take over a runner or reassign its
-   * jobs either.
+   * Whether the outage is due to another process holding SQLite's write lock. The lock blocks all gateways, so no other
+   * gateway can take over a runner or reassign its jobs meanwhile.
    */
   get isLocked(): boolean {
     return this.isAway && this.database.isLocked;

@@ -16,7 +16,10 @@ export interface BackupContents {
   readonly unfinishedJobs: number;
 }
 
-/** Writes a consistent copy to `file`, also while gateways run. It replaces only an earlier backup. */
+/**
+ * Writes a consistent copy of the database to `file`, even while gateways run. If `file` exists, it is overwritten only
+ * if it is an earlier backup.
+ */
 export async function backUp(stateDir: string, file: string): Promise<BackupContents> {
   const source = join(stateDir, SQLITE_FILE);
   if (!existsSync(source)) {
@@ -27,7 +30,10 @@ export async function backUp(stateDir: string, file: string): Promise<BackupCont
   return await copy(source, file);
 }
 
-/** Makes a backup the database of a stopped gateway. `replaced` is the folder that keeps the previous database. */
+/**
+ * Replaces a stopped gateway's database with the backup in `file`. The previous database is moved into a new folder,
+ * which is returned as `replaced`.
+ */
 export async function restore(
   stateDir: string,
   file: string,
@@ -81,7 +87,7 @@ function contentsOf(file: string): BackupContents {
   return { bytes: statSync(file).size, ...counts };
 }
 
-/** A gateway's own database is in WAL mode, and a backup is not. */
+/** Whether `file` is a backup: a gateway's database that is not in WAL mode, as a live database would be. */
 function isBackup(file: string): boolean {
   try {
     contentsOf(file);
@@ -92,8 +98,8 @@ function isBackup(file: string): boolean {
 }
 
 /**
- * Whether a process has the database open. Every connection in WAL mode holds a shared lock. A damaged file counts as
- * unused.
+ * Whether a process has the database open. The test is to take an exclusive lock, which fails because every connection
+ * in WAL mode holds a shared one. A damaged file counts as unused.
  */
 function isInUse(file: string): boolean {
   if (!existsSync(file)) return false;

@@ -1,7 +1,10 @@
 /**
- * Reads the queue and claims jobs from it. A claim has two steps. First the gateway reads, without a lock, the first
- * waiting jobs of the lanes that its runners match, and distributes them. Then one transaction takes those jobs for all
- * runners, and skips any that another gateway has taken meanwhile.
+ * Reads the queue and claims jobs from it, which assigns them to runners. At a gateway, a lane is the set of jobs with
+ * the same routing conditions.
+ *
+ * A claim has two steps. First the gateway reads, without a lock, the first waiting jobs of the lanes that its runners
+ * match, and chooses a runner for each. Then one transaction assigns all those jobs, and skips any that another gateway
+ * has taken meanwhile.
  */
 import type { Lane, WaitingJob } from '../core/routing.js';
 import { moveOf } from '../core/transitions.js';
@@ -56,7 +59,10 @@ export class Queue {
     this.#lanes.set(lane.id, lane);
   }
 
-  /** Moves a job to another lane of its target. Returns false if it has ended, or has left the lane `from`. */
+  /**
+   * Moves a job from the lane `from` to the lane `to`, which must have the same `target`. Returns false if the job has
+   * ended, or is no longer in `from`.
+   */
   async changeLane(jobId: string, from: string, to: string): Promise<boolean> {
     const [rows = []] = await this.database.run([
       'UPDATE runner_jobs SET lane = :to WHERE id = :jobId AND lane = :from AND finished_at IS NULL RETURNING id',
@@ -101,8 +107,8 @@ export class Queue {
   }
 
   /**
-   * The first waiting jobs of these lanes, at most `count` of each, and the pool slots that the organisations still may
-   * use. Jobs with larger outputs than `maxOutputBytes` are left out.
+   * Returns the first waiting jobs of these lanes, at most `count` of each. Jobs that allow larger outputs than
+   * `maxOutputBytes` are left out. `room` is how many more jobs each organisation may run on pool workers.
    */
   async first(
     lanes: readonly Lane[],
@@ -132,9 +138,11 @@ export class Queue {
   }
 
   /**
-   * Assigns the jobs that are still waiting, opens their sessions, and returns those jobs. The organisations are locked
-   * in an earlier statement, because a count of their jobs in the same statement would predate the lock and admit too
-   * many.
+   * Assigns the jobs that are still waiting, opens their sessions, and returns those jobs.
+   *
+   * To enforce each organisation's limit of pool slots, it locks the organisations and then counts their assigned jobs.
+   * The lock needs its own statement: a count in the same statement would see the rows as they were before the lock was
+   * granted, and admit too many jobs.
    */
   async claim(shares: readonly Share[], { now, leaseEndsAt, answerBy }: ClaimTimes): Promise<Offered[]> {
     const { rows, oneOf, skipLocked, lock } = this.database.dialect;

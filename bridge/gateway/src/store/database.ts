@@ -1,7 +1,8 @@
 /**
- * Defines what the store needs from a database: to run several statements as one transaction in one round trip. A
- * frozen replica therefore holds no lock in PostgreSQL. SQLite runs inside the process, which can be frozen during a
- * write; see {@link DatabaseLocked}. Both databases run the same statements, apart from the SQL in {@link Dialect}.
+ * Defines what the store needs from a database: to run several statements as one transaction in one round trip. No
+ * transaction stays open between round trips, so a stalled replica holds no lock in PostgreSQL. SQLite runs inside the
+ * process, so a stall during a write does keep its lock; see {@link DatabaseLocked}. Both databases run the same
+ * statements, apart from the SQL in {@link Dialect}.
  */
 
 /** A value of a parameter. Lists travel as JSON text. */

@@ -15,7 +15,10 @@ export interface PairedDevice {
   readonly sharedKeyAt: number | null;
 }
 
-/** A gateway that was not seen for this long counts as having no connections. It reports every ten seconds. */
+/**
+ * If a gateway has not recorded that it is alive for this long, its devices count as disconnected. A gateway records
+ * this every ten seconds.
+ */
 const GATEWAY_LOST_MS = 30_000;
 
 export class DeviceTable {
@@ -100,7 +103,7 @@ function pairedDevice(row: Row, now: number): PairedDevice {
     } & { deviceId: string; name: string | null; orgId: string; gatewayInstance: string | null }
   >(row);
   const isConnected = gatewayInstance !== null && now - (gatewaySeenAt ?? 0) < GATEWAY_LOST_MS;
-  // A crashed gateway did not record the end of its connections, so use the time at which it was last seen.
+  // A crashed gateway did not record the end of its connections, so use the time at which that gateway was last seen.
   const endedAt = gatewayInstance === null ? seenAt : (gatewaySeenAt ?? connectedAt);
   return {
     deviceId,

@@ -1,6 +1,6 @@
 /**
- * Stores failures, and decides which of them are strikes against their runner. A job keeps the latest failure of each
- * op and code.
+ * Stores failures, and decides which of them are strikes, which count towards their runner's quarantine. For each job,
+ * only the latest failure of each op and error code is kept.
  */
 import type { Fault } from '@reelhost/reelbolt-protocol/faults';
 import { CRASH, type Strike } from '../core/quarantine.js';
@@ -33,15 +33,15 @@ export interface StrikeRow extends Strike {
 
 /**
  * The values of the column `strike`, which says whether a failure counts towards the runner's quarantine. An `excused`
- * failure may be the input's fault, so it cannot start a first quarantine until the same work has succeeded on another
- * runner. A task's non-zero exit code or crash is excused, and so is a failure that the same work has also had on
- * another runner.
+ * failure may be the input's fault, so it cannot start a first quarantine until the same work (the same execution id
+ * and step id) has succeeded on another runner. A task's non-zero exit code or crash is excused. So is a failure with
+ * the fault `suspect`, if the same work has failed with the same code on another runner.
  */
 export const STRIKE = { none: 0, counts: 1, excused: 2 } as const;
 
 /**
- * The maximum number of failures that count towards a runner's quarantine. The limit applies once to the host as a
- * whole, and separately to each task.
+ * The maximum number of strikes that a runner keeps; older ones are cleared. Each task has its own count, and all
+ * failures outside tasks share another.
  */
 const MAX_STRIKES_PER_RUNNER = 32;
 const MAX_LISTED = 50;
@@ -76,7 +76,10 @@ export class FailureTable {
     private readonly instance: string,
   ) {}
 
-  /** Stores a failure, if this runner still holds the job. Returns whether such a failure is a strike. */
+  /**
+   * Stores a failure, if this runner still holds the job. Returns whether the failure is of a kind that is a strike,
+   * even if it was not stored.
+   */
   async add({ jobId, epoch, link }: Hold, failure: NewFailure, now: number): Promise<boolean> {
     const strike = strikeOf(failure);
     const isStrike = strike !== STRIKE.none;

@@ -1,6 +1,6 @@
 /**
- * Reads the dashboard's data, and stores the operator's pauses of runners. Of the finished jobs, the queries read only
- * those of the latest failures.
+ * Reads the dashboard's data, and stores the operator's pauses of runners. The queries never scan the finished jobs:
+ * they read only the latest failed ones, and those requested by id.
  */
 import { DAY_MS } from '../core/limits.js';
 import type { Lane } from '../core/routing.js';
@@ -23,7 +23,7 @@ export interface MachineRow {
   /** JSON text, or null for a device that never connected. */
   readonly capabilities: string | null;
   readonly connectedAt: number | null;
-  /** The end of the latest connection of a paired computer. */
+  /** When a device's latest connection ended. */
   readonly seenAt: number | null;
   /** When the runner's gateway last reported that it is alive. */
   readonly gatewaySeenAt: number | null;

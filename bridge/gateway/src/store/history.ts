@@ -44,8 +44,9 @@ export type ListedJob = Pick<
 const COLUMNS = `seq, id, name, state, lane, job_type, target, org_id, execution_id, runner_key, max_output_bytes,
   created_at, started_at, finished_at, cancel_reason, cancel_why, failure, sender_id, sender`;
 /**
- * The filters that have an index, the most selective first. A sender's page must read no job of another sender, because
- * the cursor would reveal that job.
+ * The filters that have an index, the most selective first. The first one that is set chooses the index. `senderId`
+ * must precede every filter that can match several senders' jobs, because a page's cursor is the `seq` of a row that
+ * was read, and must not reveal another sender's job.
  */
 const INDEXED = [
   ['executionId', 'execution_id'],
@@ -59,7 +60,9 @@ const MAX_SCANNED = 1_000;
 export class HistoryTable {
   constructor(private readonly database: Database) {}
 
-  /** At most `limit` jobs with a `seq` below `before`. `next` is the `before` of the following page. */
+  /**
+   * Returns at most `limit` matching jobs with a `seq` below `before`. Pass `next` as `before` to get the next page.
+   */
   async page(
     filter: JobFilter,
     before: number,

@@ -29,9 +29,9 @@ export interface Ending {
   readonly metrics?: string | undefined;
 }
 
-/** Queued jobs that the same runners match. */
+/** A group of queued jobs with the same lane and output limit, so that the same runners can take all of them. */
 export interface QueuedGroup extends Pick<Job, 'lane' | 'maxOutputBytes'> {
-  /** The number of these jobs whose engine client is not known to be silent. */
+  /** The number of jobs in the group, not counting those with `evictWhenSilent` whose keepalives have stopped. */
   readonly wanted: number;
 }
 
@@ -180,7 +180,10 @@ export class JobTable {
     return new Set(rows.map((row) => String(row['id'])));
   }
 
-  /** Cancels jobs whose keepalives have stopped. Silence before `reachableSince` does not count. */
+  /**
+   * Cancels the jobs that have had no keepalive for their `abandonAfterSec`. The time before `reachableSince` does not
+   * count, because the gateway may have been unable to record keepalives then.
+   */
   async abandon(now: number, reachableSince: number, graceMs: number): Promise<Moved[]> {
     const isAbandoned = `abandon_after_sec > 0 AND abandon_after_sec * 1000 <= :reachableMs
       AND coalesce(wanted_at, created_at) + abandon_after_sec * 1000 <= :now`;
@@ -189,7 +192,10 @@ export class JobTable {
     return moved(await this.database.run(...this.#cancelling(isAbandoned, cause, values)));
   }
 
-  /** Evictable jobs that hold a slot and have had no keepalive after `since`, the longest silent first. */
+  /**
+   * Lists the held jobs with `evictWhenSilent` that have had no keepalive after `since`. The job that has gone longest
+   * without one comes first.
+   */
   async silentHolders(since: number): Promise<Pick<Job, 'id' | 'runnerKey'>[]> {
     const [rows = []] = await this.database.run([
       `SELECT id, runner_key FROM runner_jobs WHERE state IN ${HELD} AND cancel_deadline IS NULL AND ${IS_SILENT}
@@ -208,7 +214,10 @@ export class JobTable {
     return rows.map((row) => fromRow(row));
   }
 
-  /** Cancels the held jobs `ids` and the queued jobs of `lanes`, if they are evictable and still have no keepalive. */
+  /**
+   * Cancels the held jobs `ids` and the queued jobs of `lanes`, but only those with `evictWhenSilent` that have had no
+   * keepalive after `times.since`.
+   */
   async evict(
     ids: readonly string[],
     lanes: readonly string[],
@@ -248,8 +257,8 @@ export class JobTable {
   }
 
   /**
-   * Ends a held job, or returns it to the queue. If a cancel is under way, the job ends as Cancelled, whatever the
-   * runner says.
+   * Ends a held job, or returns it to the queue. If a cancel is under way, the job ends as Cancelled whatever the
+   * runner says, or as Failed if that cancel came with a failure.
    */
   async settle(hold: Hold, event: JobEvent, now: number, ending: Ending = {}): Promise<Moved | undefined> {
     const { failure = null, result = null, metrics = null } = ending;
@@ -262,7 +271,10 @@ export class JobTable {
     return row === undefined ? undefined : fromRow(row);
   }
 
-  /** Cancels a job. A queued one ends at once, a held one at the runner's answer or at `deadline`. With `failure` it ends as Failed. */
+  /**
+   * Cancels a job. A queued job ends at once, and a held job ends when its runner answers or at `cause.deadline`. With
+   * `failure`, the job ends as Failed instead of Cancelled.
+   */
   async cancel(id: string, cause: CancelCause, now: number, failure?: NewFailure): Promise<Job | undefined> {
     const read: Statement = ['SELECT * FROM runner_jobs WHERE id = :job', { job: id }];
     const results = await this.database.run(
@@ -297,21 +309,25 @@ export class JobTable {
     return rows.map((row) => fromRow(row));
   }
 
-  /** Handles a job's lease as lost if it has expired. With `atOnce`, it does so even if the lease has time left. */
+  /**
+   * Ends or requeues a job whose lease has expired (see {@link expiring}). With `atOnce`, it does so even if the lease
+   * has time left.
+   */
   async expire(id: string, now: number, atOnce = false): Promise<Moved[]> {
     const where = atOnce ? 'id = :job' : 'id = :job AND lease_expires_at <= :now';
     const values = { now, job: id };
     return moved(await this.database.run(...expiring(where, values), closeOrphans(values, 'job_id = :job')));
   }
 
-  /** Handles all jobs of a revoked runner as lost. */
+  /** Ends or requeues all jobs of a revoked runner, as if their leases had expired. */
   async expireAllOf(runnerKey: string, now: number): Promise<Moved[]> {
     const values = { now, runner: runnerKey };
     return moved(await this.database.run(...expiring('runner_key = :runner', values), closeOrphans({ now })));
   }
 
   /**
-   * Applies the deadlines that have passed: for accepting an offer, answering a cancel, and `complete` after `close`.
+   * Updates the jobs whose runner has missed a deadline. An unanswered offer returns to the queue, an unanswered cancel
+   * ends its job, and a job succeeds if its `complete` is overdue after the `close` op.
    */
   async passDeadlines(now: number): Promise<Moved[]> {
     return moved(
@@ -390,8 +406,9 @@ function failing(job: string, failure: NewFailure, now: number): Statement[] {
 }
 
 /**
- * Returns the statements for expired leases. A session's job expires, and a one-shot job is retried if it has attempts
- * left.
+ * Returns the statements that end or requeue the selected jobs because their leases are lost. A job with a session ends
+ * as Expired. A one-shot job, which has no session, is requeued if it has attempts left, and otherwise fails. A job
+ * that is being cancelled ends as if its cancel's deadline had passed.
  */
 function expiring(where: string, values: Readonly<Record<string, Value>>): Statement[] {
   const session = `is_one_shot = 0 AND cancel_deadline IS NULL AND ${where}`;

@@ -41,7 +41,10 @@ export interface Renewal extends Hold {
   readonly progress?: string | undefined;
 }
 
-/** How long a used nonce is kept. It exceeds the specification's 240 s, because a hello may be dated 120 s ahead. */
+/**
+ * How long a used nonce is kept, so that a replayed hello is refused. The specification requires at least 240 s,
+ * because a hello is valid from 120 s before its timestamp until 120 s after it.
+ */
 export const NONCE_KEPT_MS = 300_000;
 
 const DEVICE = `SELECT d.device_id, d.org_id, d.public_key, d.revoked_at, o.disabled_at
@@ -103,8 +106,10 @@ export class LinkTable {
 
   /**
    * Numbers a runner's new connection, and moves to it the listed jobs whose leases are still valid. From then on no
-   * earlier connection can change those jobs. A runner's first number is the current time, because an earlier row of it
-   * may have been removed. Each hello adds one, so the numbers never overtake the time.
+   * earlier connection can change those jobs.
+   *
+   * A runner without a row gets the current time in milliseconds as its number, and each later hello adds one. The
+   * numbers therefore grow more slowly than the time, so a runner whose old row was removed never gets a number twice.
    *
    * `leases` matters after an outage, in which no gateway could store renewals: a lease that expired after `overAt` is
    * extended to `until`.

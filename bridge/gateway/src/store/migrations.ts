@@ -13,7 +13,7 @@ const MIGRATIONS: readonly ((dialect: Dialect) => readonly string[])[] = [
     `CREATE TABLE lanes (
        id TEXT PRIMARY KEY, target TEXT NOT NULL, org_id TEXT NOT NULL, job_type TEXT NOT NULL,
        runtime_image_digest TEXT, fontset_version TEXT)`,
-    // An organisation has a row so that a claim can lock it.
+    // Each organisation has a row, which a gateway locks while it assigns the organisation's jobs to pool workers.
     'CREATE TABLE organisations (id TEXT PRIMARY KEY, disabled_at BIGINT, pool_slots BIGINT)',
     `CREATE TABLE runner_jobs (
        seq ${serial}, id TEXT NOT NULL UNIQUE, idempotency_key TEXT NOT NULL UNIQUE, lane TEXT NOT NULL,

@@ -30,8 +30,8 @@ function urlPerHost(url: string): string[] {
 }
 
 /**
- * Connects to the first host that accepts writes, and changes no setting. Even a single host is checked, because its
- * name may still resolve to a demoted server, which would miss the latest commits.
+ * Connects to the first host in the URL that accepts writes, without applying `SETTINGS`. Even a single host is
+ * checked, because its name may still resolve to a demoted primary, which would lack the latest commits.
  */
 export async function dial(url: string): Promise<PostgresConnection> {
   let failure: unknown;

@@ -22,7 +22,7 @@ const SETUP_FAULT =
   /certificate|password|authentication|no such (?:database|user)|startup parameter|support SSL|Invalid URL|, open '/i;
 
 /**
- * Refuses a pooler that does not keep sessions, and creates the schema if it is missing.
+ * Refuses a connection pooler in transaction mode, and creates the schema if it is missing.
  * @throws {DatabaseAway} if a later start may succeed; another error if the set-up must change
  */
 export async function checkPostgres(url: string, schema: string | undefined): Promise<void> {
