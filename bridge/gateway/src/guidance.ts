@@ -1,6 +1,6 @@
 /**
- * Helps a user who has just started a gateway: writes the configuration of a local worker into the state folder, for
- * its owner only, and describes the first commands.
+ * Helps a user who has just started a gateway: writes a private configuration file for a local pool worker into the
+ * state folder, and describes the first commands.
  */
 
 import { join, relative } from 'node:path';
@@ -8,8 +8,9 @@ import { shellWord } from '@reelhost/daemon/internal';
 import { writeWhole } from '@reelhost/daemon/whole-file';
 
 /**
- * Writes `worker.toml`: the configuration for `reelhost up` on this computer. The port may change at each start.
- * @param caFile the gateway's own authority, if it has one
+ * Writes `worker.toml`, with which `reelhost up` runs this computer as a pool worker. Call it at each start, because
+ * the gateway's port may have changed.
+ * @param caFile the certificate file of the gateway's own CA, if it has one
  * @param bucketUrl the bucket that holds the files, if there is one
  */
 export function writeWorkerConfig(url: string, stateDir: string, caFile: string | undefined, bucketUrl?: string): void {

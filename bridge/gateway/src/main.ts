@@ -45,7 +45,7 @@ const GIB = 1024 ** 3;
 /** The file in the state folder that holds the gateway's CA certificate, which engine clients need. */
 const AUTHORITY = 'authority.pem';
 
-/** Runs the daemon with arguments as after `reelhost gateway`. Resolves with the exit code once it has ended. */
+/** Runs the gateway. `argv` holds the arguments after `reelhost gateway`. Resolves with the exit code once it stops. */
 export async function run(argv: string[]): Promise<number> {
   let flags: Flags;
   try {
@@ -219,7 +219,7 @@ async function certificateOf(
   return { cert: own.cert + authority.caPem, key: own.key, ownCa: authority.caPem };
 }
 
-/** @throws an error that names the file */
+/** Reads a file that a flag names. @throws {Error} with the file's path in its message */
 function read(file: string): string {
   try {
     return readSettingsFile(file);
@@ -244,7 +244,8 @@ async function stopped(gateway: Gateway, log: EventLog, reloadsAtHangUp: boolean
         resolve();
       });
     };
-    // SIGHUP may mean a certificate reload, but if it comes from a closed terminal it still stops the gateway.
+    // With `--tls-cert`, SIGHUP reloads the certificate instead of stopping the gateway, unless the signal comes
+    // because the terminal has closed.
     const endSignals = onStopSignal(stop, () => reloadsAtHangUp && isatty(1) === hadTerminal);
   });
   clearInterval(alive);

@@ -17,11 +17,17 @@ export interface GatewayOptions {
   readonly database: Database;
   /** Address to listen on, default 127.0.0.1. */
   readonly host?: string;
-  /** A private folder for the history's retention clock, and for a socket through which requests need no token. */
+  /**
+   * A private folder. It holds a Unix socket through which requests need no token, and the file of clock readings that
+   * stops a jump of the system clock from removing old jobs early.
+   */
   readonly ownerFolder?: string;
   /** Default 0: any free port. */
   readonly port?: number;
-  /** PEM texts. With them the gateway speaks wss and https. Calls to other gateways also trust `ownCa`. */
+  /**
+   * The certificate and key in PEM format, with which the gateway serves wss and https. `ownCa` is an extra CA
+   * certificate that its calls to other gateways trust.
+   */
   readonly tls?: { readonly cert: string; readonly key: string; readonly ownCa?: string };
   /** The bearer token of the internal API. Without it, that API replies 503. */
   readonly internalToken?: string;
@@ -38,7 +44,10 @@ export interface GatewayOptions {
   readonly publicUrl?: string;
   /** The addresses or ranges of the proxies whose `X-Forwarded-For` header is trusted. */
   readonly trustedProxies?: readonly string[];
-  /** Names this gateway among those that share the database. Must differ at each start unless one runs alone. */
+  /**
+   * The name of this gateway among those that share the database, by default a random one. It must be new at each
+   * start, unless the database has only one gateway.
+   */
   readonly instance?: string;
   /** Where other gateways reach this one: `http://10.0.0.7:8787`. Default: where it listens. */
   readonly address?: string;

@@ -1,4 +1,4 @@
-/** Counts this gateway's claims and ended jobs since its start, for Prometheus. */
+/** Counts, for Prometheus, the jobs that this gateway has assigned to runners or seen end since its start. */
 import type { JobState } from '../core/transitions.js';
 
 /**

@@ -1,6 +1,7 @@
 /**
- * Builds the API's views of a job, the runners and the scaling signal. Figures for billing come from the job record. A
- * runner's own figures are unverified, and appear under `claims`.
+ * Builds the API's views of a job, of the runners, and of the figures for autoscaling. A job's figures for billing come
+ * from the gateway's own record. The result and metrics that a runner reports are unverified, and appear under
+ * `claims`.
  */
 import type { Capabilities } from '@reelhost/reelbolt-protocol';
 import { uncheckedRequirements } from '@reelhost/reelbolt-protocol/requirements';
@@ -60,7 +61,8 @@ export function jobView(job: Job, runners: Runners): Record<string, unknown> {
     error,
     progress: parsed(held?.progress ?? job.progress),
     claims: { result: parsed(job.result), metrics: parsed(job.metrics) },
-    // ReelBolt's engine reads these names. Never add `result`: it cannot parse a job that has an object there.
+    // ReelBolt's engine reads the fields below. Never add a field `result`, because that engine cannot parse a job
+    // whose `result` is an object.
     jobId: job.id,
     status: job.state,
     errorClass: error?.class ?? null,
@@ -91,7 +93,7 @@ export interface RunnerView {
   readonly drain?: Drain;
   readonly paused: boolean;
   readonly quarantined: boolean;
-  /** The tasks that could not start now. Absent if the runner does not report them. */
+  /** The ops of the tasks that the runner cannot start now. Absent if the runner does not report them. */
   readonly blockedOps?: readonly string[];
   readonly connectedAt: string | null;
   readonly capabilities: Capabilities;
@@ -103,8 +105,8 @@ interface RunnerPresence extends Pick<Capabilities, 'container' | 'agentVersion'
   readonly name: string;
   readonly running: number;
   /**
-   * Empty while the runner is paused, quarantined or outdated. ReelBolt's engine would otherwise choose the runner and
-   * wait in vain.
+   * The job types that the runner offers, or none while it is paused, quarantined or outdated. ReelBolt's engine would
+   * otherwise choose the runner and wait in vain.
    */
   readonly jobTypes: readonly string[];
 }
@@ -157,7 +159,7 @@ export function runnersView(
   });
 }
 
-/** Waiting and held jobs of one lane. */
+/** The number of a lane's jobs that are queued (`waiting`), and the number that are assigned or running (`held`). */
 export interface LaneDepth {
   readonly lane: Lane;
   readonly waiting: number;
@@ -176,7 +178,10 @@ function isResting({ isDraining, isPaused }: Connection): boolean {
   return isDraining || isPaused;
 }
 
-/** The scaling signal. The jobs are those of all gateways, the runners those of this one. */
+/**
+ * Builds the figures for autoscaling. They count the pool's jobs at all gateways, but only the runners that are
+ * connected to this one. `buffer` is the number of spare slots to ask for.
+ */
 export function scalingView(depths: readonly LaneDepth[], runners: Runners, buffer: number): Record<string, number> {
   const pool = depths.filter(({ lane }) => lane.target === 'CloudPool');
   const queued = sum(pool, ({ waiting }) => waiting);

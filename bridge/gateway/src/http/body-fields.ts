@@ -1,4 +1,7 @@
-/** Validates the fields of request bodies. Each error message is written to follow the field's name. */
+/**
+ * Validates the fields of request bodies. The schemas' messages start with "must be", because `parse` puts the field's
+ * name in front of them.
+ */
 import { z } from 'zod';
 import { UNSTORABLE } from '../store/database.js';
 import { HttpError } from './http-answer.js';

@@ -1,6 +1,6 @@
 /**
- * Finds the client address of a request, for limits and the log. Behind a proxy, all clients would share its address
- * and one of them could use up everyone's limit, so the address that a trusted proxy reports is used.
+ * Finds the client address of a request, for limits and the log. Behind a trusted proxy it uses the address that the
+ * proxy reports. Otherwise all clients would share the proxy's address, and one could use up everyone's limit.
  */
 import type { IncomingMessage } from 'node:http';
 import { type AddressRange, holds, parseRange } from '@reelhost/daemon/address-range';

@@ -57,15 +57,18 @@ export interface FrontParts {
 }
 
 const INTERNAL = '/internal/v1';
-/** A request must arrive within this time. Its answer may take longer, so that reads of jobs can wait. */
+/**
+ * A request must arrive in full within this time. The response may take longer, because reading a job can long-poll.
+ */
 const REQUEST_WITHIN_MS = 60_000;
 const HEADERS_WITHIN_MS = 20_000;
 const CHECK_EVERY_MS = 5_000;
 /** The most that a client may send before its welcome, in bytes. A hello that lists thousands of jobs fits. */
 const HELLO_BYTES = 512 * 1024;
 /**
- * Limits the fragments of a message, because each costs a hundred bytes of memory besides its text. Common clients send
- * fragments of 4 KiB, so the largest message fits. The type declarations of ws lack this option.
+ * Limits the number of fragments in a WebSocket message, because each costs a hundred bytes of memory besides its text.
+ * Common clients send fragments of 4 KiB, so the largest message fits. This is a separate object because the type
+ * declarations of ws lack the option.
  */
 const PIECES = { maxFragments: 2_048 };
 const CLOSE_WITHIN_MS = 1_000;
@@ -75,7 +78,7 @@ const CLOSE_WITHIN_MS = 1_000;
  */
 const KEEP_ALIVE_MS = 75_000;
 
-/** A listening port. */
+/** The gateway's HTTP and WebSocket server. */
 export class Front {
   readonly #server: Server;
   readonly #sockets: WebSocketServer;
@@ -107,7 +110,7 @@ export class Front {
       clientTracking: false,
       handleProtocols: (offered) => (offered.has(SUBPROTOCOL) ? SUBPROTOCOL : false),
     });
-    // Lets a runner compare its clock with ours.
+    // Add a `Date` header to the upgrade response, so that a runner can compare its clock with the gateway's.
     this.#sockets.on('headers', (headers) => headers.push(`Date: ${new Date(parts.now()).toUTCString()}`));
     this.#server.on('upgrade', (request, socket, head) => this.#upgrade(request, socket, head));
     this.#server.on('request', (request, response) => void this.#serve(request, response));
@@ -126,7 +129,7 @@ export class Front {
     }
   }
 
-  /** `ws://127.0.0.1:1234` for the scheme `ws`, with an `s` when TLS is on. */
+  /** Returns the URL of the listening port, such as `ws://127.0.0.1:1234`. With TLS the scheme is `wss` or `https`. */
   url(scheme: 'ws' | 'http'): string {
     const address = this.#server.address();
     if (address === null || typeof address === 'string') throw new Error('the gateway does not listen');
@@ -236,7 +239,8 @@ export class Front {
     if (!path.startsWith(`${INTERNAL}/`)) throw new HttpError(404, 'not_found', 'there is no such route');
     const { senders, internalToken } = this.parts;
     const token = bearerOf(request.headers);
-    // Accept senders only if an internal token is configured, because replicas need that token to forward their ops.
+    // Accept senders only if an internal token is configured, because a replica needs that token to forward a sender's
+    // op to another replica.
     const invited = isOwner || !internalToken ? undefined : await senders?.identify(token);
     if (!isOwner && invited === undefined) requireToken(request.headers, internalToken);
     this.#newcomers.trust(request.socket);

@@ -115,8 +115,8 @@ export async function createJob(
 }
 
 /**
- * Moves a queued job to another target. The idempotency key omits the target, so an engine changes it by repeating its
- * request.
+ * Moves a queued job to another target: the pool or the organisation's devices. An engine client asks for this by
+ * repeating its request with the new target, which is not part of the idempotency key.
  */
 async function retarget({ store }: ApiParts, job: Job, target: Target): Promise<Job> {
   const lane = laneAt(target, job);
@@ -124,7 +124,7 @@ async function retarget({ store }: ApiParts, job: Job, target: Target): Promise<
   return await store.jobs.retarget(job.id, lane);
 }
 
-/** Parses `30s`, `500ms`, or seconds. Undefined means no wait. */
+/** Parses `30s`, `500ms` or a number of seconds into milliseconds, up to `LONGEST_WAIT_MS`. No text gives 0. */
 function waitMsOf(text: string | null): number {
   if (text === null || text === '') return 0;
   const match = /^(\d+)(ms|s)?$/.exec(text);
@@ -165,7 +165,10 @@ async function cancel({ jobsInHand, runners }: ApiParts, jobId: string, failure?
   return json(isTerminal(job.state) ? 200 : 202, jobView(job, runners));
 }
 
-/** Ends an execution. The reaper cancels its jobs, including those that are submitted during the next day. */
+/**
+ * Marks an execution as ended. The periodic maintenance then cancels its jobs, including those that are submitted
+ * during the next 24 hours.
+ */
 async function endExecution({ store, clock }: ApiParts, name: string): Promise<HttpAnswer> {
   const executionId = textOf({ executionId: textOfPath(name) }, 'executionId');
   await store.jobs.endExecution(executionId, clock.now());
@@ -248,7 +251,10 @@ async function runOp(parts: ApiParts, sessionId: string, request: HttpRequest): 
   return 'status' in outcome ? outcome : opAnswer(outcome);
 }
 
-/** Each kind of failure has its own status, because the engine reacts differently. */
+/**
+ * Turns an op's outcome into an HTTP response, or throws it as an {@link HttpError}. The kinds of failure have
+ * different statuses or codes, because an engine client reacts differently to each.
+ */
 function opAnswer(outcome: Exclude<OpOutcome, { kind: 'moved' }>): HttpAnswer {
   switch (outcome.kind) {
     case 'answered':

@@ -1,5 +1,6 @@
 /**
- * Serves the job routes that extend the specification: the list, details, keepalive, failing, and a routing preview.
+ * Serves the job routes that extend the specification: listing jobs, reading a job's details, sending keepalives,
+ * reporting a job as failed, and previewing whether a runner could take a job.
  */
 import { uncheckedRequirements } from '@reelhost/reelbolt-protocol/requirements';
 import type { Context } from '../context.js';
@@ -144,7 +145,10 @@ export async function jobDetail(parts: JobsParts, job: DetailedJob, timedOut = f
   return json(200, Object.assign(jobView(job, parts.runners), details));
 }
 
-/** `POST /jobs/keepalive`. With `senderId`, the jobs of others count as unknown. */
+/**
+ * Serves `POST /jobs/keepalive`, which records a keepalive for the listed jobs and returns those that have ended.
+ * Unknown jobs count as ended, and with `senderId` so do all jobs that are not that sender's.
+ */
 export async function keepAlive(
   { store, clock }: JobsParts,
   { body = {} }: HttpRequest,
@@ -155,7 +159,10 @@ export async function keepAlive(
   return json(200, { ended: ids.filter((id) => !open.has(id)) });
 }
 
-/** Serves `POST /routing`, which reports for both targets whether a runner could take such a job. */
+/**
+ * Serves `POST /routing`, which reports whether a runner could take the job that the body describes. It answers
+ * separately for the pool and for the organisation's devices.
+ */
 export async function previewRouting(
   { fleet }: JobsParts,
   { body = {} }: Pick<HttpRequest, 'body'>,
@@ -167,7 +174,7 @@ export async function previewRouting(
   return json(200, { CloudPool: at('CloudPool'), OrgRunner: at('OrgRunner'), uncheckedRequires });
 }
 
-/** The body of `POST /jobs/{id}/fail`. @throws {HttpError} 400 */
+/** Parses the body of `POST /jobs/{id}/fail` into the failure to store. @throws {HttpError} 400 */
 export function reportOf({ body = {} }: HttpRequest): NewFailure {
   const { message, log = null, class: whose = 'input' } = body;
   if (typeof message !== 'string' || (log !== null && typeof log !== 'string'))

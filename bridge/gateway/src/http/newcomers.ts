@@ -47,8 +47,8 @@ export class Newcomers {
   }
 
   /**
-   * Stops counting a connection. It is matched by address and port, because a request over TLS has another socket
-   * object.
+   * Stops counting a connection as unauthenticated. It finds the connection by address and port, because with TLS a
+   * request's socket is not the object that the server accepted.
    */
   trust({ remoteAddress = '', remotePort }: Socket): void {
     this.#forget(ownerOf(remoteAddress), remotePort);

@@ -1,7 +1,7 @@
 /**
  * Serves the gateway's APIs on a Unix socket in its state folder. Only the owner can open the socket, so it needs no
- * token or certificate. Each gateway of a folder has its own socket, named after its process id. If a gateway in
- * another container has that number, the next free number is used.
+ * token or certificate. Gateways that share a state folder each have their own socket, named after their process id. If
+ * a gateway in another container has the same process id, the next free number is used.
  */
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
@@ -22,8 +22,8 @@ export async function listenForOwner(stateDir: string, answer: RequestListener):
 }
 
 /**
- * Whether nothing listens on the socket. Its process id would not show that, because the gateway may run in another
- * container.
+ * Whether nothing listens on the socket. It tries to connect instead of checking the process id in the socket's name,
+ * because the gateway may run in another container.
  */
 async function isAbandoned(path: string): Promise<boolean> {
   const socket = connect(path);

@@ -1,6 +1,7 @@
 /**
- * Calls the other gateways of a database, with the internal token. Another program may have taken the port of a stopped
- * gateway, so the other side must first prove that it is that gateway and knows the database's key.
+ * Calls the other gateways that share this one's database. Before a call sends the internal token, the other side must
+ * prove that it is the expected gateway by signing a challenge with a key from the database, because another program
+ * may have taken the port of a stopped gateway.
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -75,8 +76,8 @@ export class Peers {
   }
 
   /**
-   * Signs a challenge. The prefix `gateway|` keeps the result from being a job token's signature, which uses the same
-   * key.
+   * Signs a challenge. Job tokens are signed with the same key, so the prefix `gateway|` ensures that a proof is never
+   * valid as a token's signature.
    */
   #proof(instance: string, question: string): string {
     return createHmac('sha256', this.store.tokenKey).update(`gateway|${instance}|${question}`).digest('base64url');

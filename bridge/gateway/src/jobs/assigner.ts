@@ -1,7 +1,7 @@
 /**
- * Claims jobs for all of this gateway's runners together. Only one claim runs at a time, and events during it trigger
- * the next. A claim starts when a slot becomes free, when a job is submitted here, and once a second for the jobs that
- * were submitted to other replicas.
+ * Assigns queued jobs to this gateway's runners. One claim assigns a batch of jobs to all free runners in one
+ * transaction. A claim starts when a slot becomes free, when a job is submitted here, and once a second for the jobs
+ * that were submitted to other replicas. Only one runs at a time, so an event during a claim triggers another after it.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
@@ -43,12 +43,13 @@ interface AssignerParts extends Context {
 }
 
 export class Assigner {
-  /** Lanes in which jobs may wait. */
+  /** The ids of the lanes that may have queued jobs. */
   readonly #waiting = new Set<string>();
   #running: Promise<void> | undefined;
   #next: Promise<void> | undefined;
   /**
-   * The earliest time of the next claim. It uses `performance.now()`, not the gateway's clock, to follow the real load.
+   * The earliest time of the next claim. It uses `performance.now()`, not the gateway's clock, because the delay exists
+   * to batch jobs as they arrive in real time.
    */
   #notBefore = 0;
 
@@ -59,7 +60,7 @@ export class Assigner {
     this.#waiting.add(lane);
   }
 
-  /** Learns from the database in which lanes jobs wait. @throws {DatabaseAway} */
+  /** Polls the database for lanes that have queued jobs, so that later claims read them. @throws {DatabaseAway} */
   async look(): Promise<void> {
     for (const lane of await this.parts.store.queue.waitingLanes()) this.#waiting.add(lane.id);
   }

@@ -1,4 +1,7 @@
-/** Takes slots from jobs whose engine client is silent, one for each waiting job that their runner could take. */
+/**
+ * Frees slots for waiting jobs by cancelling jobs whose engine client has stopped sending keepalives. It cancels at
+ * most one assigned job for each waiting job, and only on a runner that could take the waiting job.
+ */
 import type { Context } from '../context.js';
 import { whyWaiting } from '../core/waiting.js';
 import type { FleetWatch } from '../fleet/fleet-watch.js';
@@ -9,9 +12,9 @@ const SILENT_AFTER_MS = 45_000;
 const WAITING_AFTER_MS = 3_000;
 
 /**
- * Cancels the jobs with `evictWhenSilent` whose keepalives have stopped, if they block waiting jobs. Silence before
- * `reachableSince` does not count.
- * @returns the queued jobs that have ended
+ * Cancels the jobs with `evictWhenSilent` whose keepalives have stopped, if they block waiting jobs. Only the time
+ * after `reachableSince` counts as silence, because before then the gateway may have been unable to record keepalives.
+ * @returns the cancelled jobs that were queued, which end at once
  */
 export async function evictSilent(
   { store, limits, fleet }: Context & { readonly fleet: FleetWatch },

@@ -1,7 +1,7 @@
 /**
- * Validates the engine's request for a job and adds defaults (specification: Gateway internal API; Idempotency, jobs).
- * The idempotency key is computed here from its four parts. If the request contains a key, it must be equal. A job
- * whose assign could not be sent later is refused now.
+ * Validates an engine client's request for a job and adds defaults (specification: Gateway internal API; Idempotency,
+ * jobs). The gateway computes the idempotency key itself, and refuses a request that states a different one. It also
+ * refuses a job whose `assign` message could not be sent to a runner, for example because it is too large.
  */
 import { hash, randomUUID } from 'node:crypto';
 import {
@@ -64,7 +64,10 @@ const JOB = z.object({
   name: text.nullish(),
 });
 
-/** ReelBolt's engine states its requirements as `requiredCaps`, where 0 and an empty text require nothing. */
+/**
+ * The schema of an optional text field of `requiredCaps`, in which ReelBolt's engine states a job's requirements. An
+ * empty string there means no requirement, as does 0 in a numeric field.
+ */
 const pin = z.preprocess((value) => (value === '' ? null : value), text.nullish()).optional();
 const PINS = { ffmpegMajor: whole(MAX_FFMPEG_MAJOR), container: pin, runtimeImageDigest: pin, fontsetVersion: pin };
 const DEMAND = z.object({

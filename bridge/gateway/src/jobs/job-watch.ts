@@ -16,7 +16,10 @@ export class JobWatch {
     private readonly clock: GatewayClock,
   ) {}
 
-  /** Resolves at the next change of a job, at `until`, or when the gateway stops. */
+  /**
+   * Resolves when the job ends or returns to the queue, at the time `until`, or when the gateway stops. With `orStart`,
+   * it also resolves when the job starts.
+   */
   async change(jobId: string, until: number, orStart = false): Promise<void> {
     const key = orStart ? START + jobId : jobId;
     await new Promise<void>((resolve) => {
@@ -42,7 +45,7 @@ export class JobWatch {
     this.#wake(START + jobId);
   }
 
-  /** Looks for jobs that started or ended elsewhere. */
+  /** Polls the database, and wakes the requests whose jobs have started or ended at another replica. */
   async look(): Promise<void> {
     const keys = [...this.#waiting.keys()];
     const ends = keys.filter((key) => !key.startsWith(START));

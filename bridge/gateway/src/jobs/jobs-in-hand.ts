@@ -1,6 +1,7 @@
 /**
- * Notifies runners and waiting requests when a job is assigned to a runner or leaves it: sends offers and cancels,
- * releases waiting ops, and triggers the next claim. The database records each change first.
+ * Notifies runners and waiting requests when a job is assigned to a runner or leaves it: sends offers and cancels, ends
+ * the requests that wait for the job's op, and triggers the assignment of further jobs. The database records each
+ * change first.
  */
 import { CLOSE_CODES, RawJson } from '@reelhost/reelbolt-protocol';
 import type { JobTokens, TokenClaims } from '../auth/tokens.js';
@@ -16,7 +17,7 @@ import type { JobWatch } from './job-watch.js';
 import type { Ops } from './ops.js';
 import { SlowOffers, type SlowOffersParts } from './slow-offers.js';
 
-/** The token may outlive the job's timeout by this much (specification: Job token). */
+/** How much longer than the job's timeout its job token is valid (specification: Job token). */
 const TOKEN_SPARE_SEC = 300;
 
 type OfferToken = NonNullable<Held['token']>;
@@ -61,7 +62,10 @@ export class JobsInHand {
     return { text: this.parts.tokens.mint(claims), endsAt: claims.exp * 1000 };
   }
 
-  /** Sends the assign of a claimed job. If it cannot be sent, the job returns to the queue when the offer expires. */
+  /**
+   * Offers an assigned job to its runner by sending `assign`. If that message cannot be sent, the job returns to the
+   * queue when the offer expires.
+   */
   offer(
     connection: Connection,
     job: Offered,
@@ -114,7 +118,10 @@ export class JobsInHand {
     });
   }
 
-  /** Moves a job to its runner's new connection. An offer that the hello lists counts as accepted. */
+  /**
+   * Moves a job to its runner's new connection. A job that was only offered counts as accepted, because the runner has
+   * listed it in its hello.
+   */
   resume(connection: Connection, job: Resumed, link: number): void {
     const held = resumedHold(job, link, this.parts.clock.now());
     this.parts.runners.take(connection, held);
@@ -166,8 +173,9 @@ export class JobsInHand {
   }
 
   /**
-   * Handles jobs that have ended or returned to the queue. With `tell`, their connected runners get a cancel with that
-   * reason. `reason` overrides the class of the stored failure.
+   * Updates runners, waiting requests and counters for jobs that have ended or returned to the queue. With `tell`, each
+   * job's connected runner gets a `cancel` with `tell` as its reason. `reason` replaces the stored failure class in the
+   * metrics.
    */
   left(moved: readonly Moved[], tell?: CancelReason, reason?: EndReason): void {
     const { runners, ops, watch, assigner, clock, limits, log, tally, health, availability } = this.parts;
@@ -208,7 +216,8 @@ export class JobsInHand {
   }
 
   /**
-   * Applies the deadlines that have passed: for accepting an offer, answering a cancel, and `complete` after `close`.
+   * Ends or requeues, in the background, the jobs whose runner has missed a deadline: for accepting an offer, for
+   * answering a `cancel`, or for sending `complete` after the `close` op.
    */
   passDeadlines(): void {
     const { availability, store, clock } = this.parts;
@@ -250,8 +259,8 @@ export function isOverdue(job: Job | undefined, now: number): boolean {
 }
 
 /**
- * Builds a job's `assign`. It must not name the session, because hosts of 0.3.0 use that to distinguish this gateway
- * from ReelBolt's.
+ * Builds a job's `assign` message. It must have no `sessionId`, because hosts of version 0.3.0 would then mistake this
+ * gateway for ReelBolt's.
  */
 export function assignOf(
   job: Omit<Offered, 'leaseExpiresAt' | 'answerBy' | 'sessionId'>,

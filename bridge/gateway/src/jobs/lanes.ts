@@ -1,4 +1,7 @@
-/** Finds the lane of a job. Jobs that the same runners can take share one. */
+/**
+ * Finds the lane of a job. A gateway's lane is the queue of jobs that have the same target, organisation, job type and
+ * requirements, so that the same runners can take them.
+ */
 import { hash } from 'node:crypto';
 import type { JsonObject } from '@reelhost/reelbolt-protocol';
 import { REQUIREMENT_NAMES } from '@reelhost/reelbolt-protocol/requirements';

@@ -14,7 +14,7 @@ import type { OpAsk, OpOutcome, Ops } from './ops.js';
 
 /** Marks an op that another gateway forwarded. It is not forwarded again. */
 const FORWARDED_HEADER = 'x-reelbolt-forwarded';
-/** The answer to a forwarded op whose runner is not here. */
+/** The HTTP status with which a gateway refuses a forwarded op, because the runner is connected to another gateway. */
 const NOT_MINE = 421;
 const LOOK_AGAIN_MS = 500;
 
@@ -25,7 +25,10 @@ export interface ForwardingParts extends Context {
   readonly peers: Peers;
 }
 
-/** Runs an op here or elsewhere. @throws {HttpError} 404, 421 or 502 */
+/**
+ * Runs an op at this gateway, or forwards it to the gateway to which the session's runner is connected.
+ * @throws {HttpError} 404, 421 or 502
+ */
 export async function runWhereItIs(
   parts: ForwardingParts,
   ask: OpAsk,

@@ -6,9 +6,9 @@ import type { GatewayClock } from '../clock.js';
 import type { Connection } from '../runners/connection.js';
 
 /**
- * An op's timeout is paused while large requests occupy the runner's connection, but only on this many connections.
- * There are two, because the op may be sent on a connection that is already dead, and then again after a reconnect.
- * Without a limit, a runner that keeps reconnecting and never reads could postpone the timeout for ever.
+ * The maximum number of a runner's successive connections whose busy time pauses one op's timeout. It is two, because
+ * the op may be sent on a connection that is already dead, and then again after a reconnect. Without a limit, a runner
+ * that keeps reconnecting and never reads could postpone the timeout for ever.
  */
 const MAX_CONNECTIONS = 2;
 

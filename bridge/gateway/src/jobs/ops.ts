@@ -3,8 +3,8 @@
  * answer, and any other op is refused. An op's arguments are kept only in memory.
  *
  * An op waits while its runner is disconnected. If the runner reconnects here, the op is sent again with its opId. If
- * the runner reconnects elsewhere, or the session is lost, the waiting requests are released and look up the route
- * again.
+ * the runner reconnects elsewhere, or the session is lost, the waiting requests get the outcome `moved`, and check
+ * again which gateway serves the session.
  */
 import { RawJson, type RunnerMessage } from '@reelhost/reelbolt-protocol';
 import { cannotCross, slowLineText } from '@reelhost/reelbolt-protocol/internal';
@@ -35,8 +35,8 @@ export interface OpAsk {
 }
 
 /**
- * The result of an op. `answerText` is the runner's unchanged `{ok, result | error}`. `moved`: the session may be served
- * elsewhere now.
+ * The result of an op. `answerText` is the runner's unchanged `{ok, result | error}`. `moved` means that the caller
+ * must route the op again, because the session has ended or another gateway may serve it now.
  */
 export type OpOutcome =
   | { readonly kind: 'answered'; readonly opId: string; readonly answerText: string }
@@ -99,7 +99,10 @@ export class Ops {
     this.#sendSoon(sessionId);
   }
 
-  /** Handles an `op.response` that has passed fencing. Returns false if its runner no longer holds the session. */
+  /**
+   * Records a runner's `op.response`, and passes it to the requests that wait for the op. The caller has already
+   * checked the lease's epoch. Returns false if the runner no longer holds the session.
+   */
   async answered(
     held: Held,
     { sessionId, payload, resultText }: RunnerMessage & { type: 'op.response' },
@@ -133,20 +136,23 @@ export class Ops {
     return true;
   }
 
-  /** Releases everybody who waits for the op of a session. */
+  /** Forgets the session's op, and answers all requests that wait for it with `outcome`. */
   end(sessionId: string, outcome: OpOutcome): void {
     const pending = this.#pending.get(sessionId);
     this.#pending.delete(sessionId);
     for (const resolve of pending?.waiters.keys() ?? []) resolve(outcome);
   }
 
-  /** Makes the requests that wait for a session's op look up its route again, unless its runner is connected here. */
+  /**
+   * Ends a session's op with `moved`, so that it is routed again. Does nothing if the runner holds the session here.
+   */
   look(sessionId: string): void {
     if (this.parts.runners.ofSession(sessionId) === undefined) this.end(sessionId, { kind: 'moved' });
   }
 
   /**
-   * Polls the routes of pending ops whose runners are disconnected, and releases the ops that cannot be served here.
+   * Checks in the database which gateway serves each pending op whose runner is disconnected. If the session is lost or
+   * another gateway serves it, the op ends with `moved`, so that it is routed again.
    * @throws {DatabaseAway}
    */
   async lookForRunners(): Promise<void> {

@@ -1,6 +1,7 @@
 /**
- * Renews leases. The heartbeats of all runners are written together, a few times a second, because one statement for
- * hundreds of leases costs as much as a few single ones. A runner without jobs needs no write.
+ * Renews the leases of jobs when their runners send heartbeats. The renewals of all runners are written together, a few
+ * times a second, because one statement for hundreds of leases costs no more than a few statements for one lease each.
+ * A runner without jobs needs no write.
  */
 
 import type { Context } from '../context.js';
@@ -29,7 +30,10 @@ export class Renewals {
 
   constructor(private readonly parts: RenewalsParts) {}
 
-  /** Calls `reply` when the leases are written, after the replies to all earlier heartbeats of this runner. */
+  /**
+   * Renews the leases of the `held` jobs for one heartbeat, and then calls `reply` to answer it. A runner's heartbeats
+   * are answered in order. Jobs whose leases could not be renewed are removed from the connection.
+   */
   answer(connection: Connection, held: readonly Held[], reply: (isRenewed: (held: Held) => boolean) => void): void {
     connection.lateAnswers += 1;
     const written =
@@ -84,8 +88,9 @@ export class Renewals {
   }
 
   /**
-   * Renews leases in memory, so that a database restart stops no runner. If another gateway still reaches the database
-   * and reassigns a job, the next write reveals that, and the runner stops the job.
+   * Renews leases only in memory at the start of a database outage, so that a database restart stops no runner's jobs.
+   * Otherwise it rethrows `cause`. If another gateway still reaches the database and reassigns a job, the next write
+   * reveals that, and the runner stops the job.
    */
   #vouch(all: readonly Held[], cause: unknown): ReadonlySet<string> {
     const { availability, clock, limits } = this.parts;

@@ -1,7 +1,8 @@
 /**
  * Runs the periodic maintenance. Once a second a gateway polls for changes at other replicas: new jobs, cancels and
- * reconnected runners. Every ten seconds it checks its own runners and their leases, and the gateway that holds the
- * leader lease reaps the jobs of all replicas. No lease expires during the grace period after a database outage.
+ * reconnected runners. Every ten seconds it runs the reaper, which checks its own runners and their leases. At the one
+ * gateway that holds the leader lease, the reaper also ends the expired and abandoned jobs of all replicas. No lease
+ * expires during the grace period after a database outage.
  */
 import type { RetentionClock } from '@reelhost/daemon/internal';
 import { CLOSE_CODES } from '@reelhost/reelbolt-protocol';
@@ -59,8 +60,8 @@ export class Rounds {
   async start(): Promise<void> {
     this.#reachableSince = this.parts.clock.now();
     await this.#reap();
-    // If the reaper did not run, start a grace period in which no job's lease expires. An outage may have just ended,
-    // and only the gateway that holds the leader lease can detect that.
+    // If the reaper has not checked the jobs of all replicas, start a grace period in which no job's lease expires. An
+    // outage may have just ended, and only the gateway that holds the leader lease can detect that.
     if (!this.#hasReaped) this.parts.availability.keepCalm();
     await this.#look();
     this.#repeat(this.parts.limits.reaperEveryMs, () => this.#reap());
@@ -120,8 +121,8 @@ export class Rounds {
         if (held.leaseEndsAt <= now) jobsInHand.left(await store.jobs.expire(held.hold.jobId, now), 'lease_lost');
       }
       const unguardedMs = await store.duties.take('reaper', now + 2 * limits.reaperEveryMs, now);
-      // Ignore a lapse of the leader lease right after a grace period, during which it is not renewed. If that lapse
-      // counted as an outage, each grace period would start another.
+      // A leader lease that was vacant for long normally indicates an outage. Ignore that right after a grace period,
+      // during which the leader lease is not renewed, or each grace period would start another.
       const hasWaited = now - this.#skippedAt < 2 * limits.reaperEveryMs;
       if (unguardedMs !== undefined && unguardedMs > limits.reaperEveryMs && !hasWaited) {
         // Start a grace period. The database or all gateways were down, so the runners of other replicas may not have
@@ -181,8 +182,8 @@ export class Rounds {
   }
 
   /**
-   * Closes a connection if, perhaps at another gateway, its device was revoked, its organisation was disabled, or its
-   * runner has reconnected.
+   * Closes a runner's connection if the database shows that its device was revoked, its organisation was disabled, or
+   * it has a newer connection. Any of these may have happened at another gateway.
    */
   async #check({ runnerKey, link, revokedAt, disabledAt }: Standing): Promise<void> {
     const connection = this.parts.runners.ofKey(runnerKey);

@@ -10,11 +10,11 @@ import { DatabaseAway } from '../store/database.js';
 
 const EVERY_MS = 1_000;
 /**
- * The maximum time between events, also during a database outage. Proxies close silent connections, and the dashboard
- * reconnects after 30 s of silence.
+ * The maximum time between events, also during a database outage. Events must keep coming because proxies close silent
+ * connections, and the dashboard reconnects after 30 s of silence.
  */
 const SIGN_OF_LIFE_MS = 15_000;
-/** How often the viewer's session is checked, so that the updates stop after a logout elsewhere. */
+/** How often the viewer's login is checked, so that the updates stop after a logout elsewhere. */
 const CHECK_EVERY_MS = 30_000;
 
 /** Sends updates until the viewer disconnects or `isAllowed` returns false. */

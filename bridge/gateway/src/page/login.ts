@@ -11,10 +11,13 @@ import type { AddressOf } from '../http/client-address.js';
 import { HttpError } from '../http/http-answer.js';
 
 const SESSION_SEC = 12 * 3_600;
-/** A token of fewer characters could be guessed. */
+/** The minimum length of the dashboard token. A shorter one could be guessed. */
 export const SHORTEST_TOKEN = 20;
 
-/** The prefix under which a login link's key is stored, so that a session's key cannot be used as a link. */
+/**
+ * The prefix under which a login link's key is stored. These keys share a table with the keys of session cookies, and
+ * the prefix stops a cookie's key from being used as a link.
+ */
 const LINK = 'link ';
 const LINK_MS = 10 * 60_000;
 
@@ -31,7 +34,7 @@ export class Login {
     private readonly token: string,
   ) {}
 
-  /** Opens a session. @throws {HttpError} 401 */
+  /** Logs in with the dashboard token or a login link's key, and sets the session cookie. @throws {HttpError} 401 */
   async open(given: unknown, request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { clock, log, store, addressOf } = this.parts;
     const now = clock.now();
@@ -47,7 +50,8 @@ export class Login {
   async #opens(given: string, now: number): Promise<boolean> {
     const { pageSessions } = this.parts.store;
     if (isSameSecret(given, this.token)) return true;
-    // Read before deleting, so that an unauthenticated client cannot cause a database write.
+    // Delete a login link's key, so that it works only once. Check first that it exists, so that an unauthenticated
+    // client cannot cause a database write.
     return (await pageSessions.isOpen(LINK + given, now)) && (await pageSessions.end(LINK + given, now));
   }
 
@@ -79,9 +83,9 @@ export function requireOwnSite({ headers }: IncomingMessage): void {
 }
 
 /**
- * Returns the session cookie's names. They include the port, because browsers share cookies among all ports of a host.
- * The prefix `__Host-` stops sibling domains and plain HTTP from setting the cookie, but browsers accept it only with
- * TLS.
+ * Returns the session cookie's names for plain HTTP and for TLS. They include the port, because browsers share cookies
+ * among all ports of a host. The prefix `__Host-` stops sibling domains and plain HTTP from setting the cookie, but
+ * browsers accept it only with TLS.
  */
 function cookieOf({ headers }: IncomingMessage): { readonly plain: string; readonly secure: string } {
   const plain = `reelhost_page${/:(\d+)$/.exec(headers.host ?? '')?.[0].replace(':', '_') ?? ''}`;

@@ -14,7 +14,10 @@ import type { Mount } from '../options.js';
 import { sendUpdates } from './live-updates.js';
 import { Login, requireOwnSite, SHORTEST_TOKEN } from './login.js';
 
-/** The dashboard's files. They are found through the package name, because this module also runs from the bundle. */
+/**
+ * The folder of the dashboard's files. It is found through the package name instead of a path relative to this module,
+ * because the module also runs from a bundle in another folder.
+ */
 const FILES = new URL('../dist/web/', pathToFileURL(createRequire(import.meta.url).resolve('@reelhost/gateway/main')));
 const TYPES: Readonly<Record<string, readonly [file: string, type: string]>> = {
   '/': ['index.html', 'text/html'],

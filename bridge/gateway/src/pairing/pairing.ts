@@ -69,7 +69,11 @@ export class Pairing {
     });
   }
 
-  /** Tells whether a code invites a sender, and pairs that sender. @throws {HttpError} */
+  /**
+   * Serves the senders' pairing route: checks that the code invites a sender, and pairs that sender if the request has
+   * a `tokenHash`.
+   * @throws {HttpError}
+   */
   async answerSender(request: IncomingMessage, response: ServerResponse): Promise<HttpAnswer> {
     return await this.#counted(SENDER_PAIR_PATH, request, response, async (read, address) => {
       const answer = await pairSender(this.parts, read);
@@ -81,7 +85,10 @@ export class Pairing {
     });
   }
 
-  /** Runs one try at a code. It counts against the limits if it throws an {@link HttpError}. */
+  /**
+   * Reads a pairing request and passes it to `attempt`. The request counts towards the rate limits for wrong codes if
+   * `attempt` throws an {@link HttpError}.
+   */
   async #counted(
     path: string,
     request: IncomingMessage,
@@ -132,8 +139,8 @@ export class Pairing {
   }
 
   /**
-   * Returns the dialled host name, if it is one of this gateway's. Hellos get the same check, so a wrong name already
-   * fails at pairing.
+   * Returns the host name that the device dialled, and throws if it is not one of this gateway's. The device's hellos
+   * would fail the same check later, so this reports a wrong name already at pairing.
    */
   #ownName(dialled: string): string {
     const host = URL.canParse(`ws://${dialled}`) ? gatewayHostOf(dialled) : '';

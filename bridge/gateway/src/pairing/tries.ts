@@ -1,6 +1,7 @@
 /**
- * Limits how often unauthenticated clients may try an invitation code. A try counts until it succeeds. With 32^8 codes
- * that are each valid for 10 minutes, a guesser has a chance of one in hundreds of millions.
+ * Limits how many invitation codes unauthenticated clients may try in a minute. Each try is counted when it starts, and
+ * no longer counts once it succeeds. With 32^8 possible codes, and invitations that are valid for 10 minutes, a guesser
+ * has a chance of one in hundreds of millions.
  */
 import { ownerOf } from '../http/client-address.js';
 import { HttpError } from '../http/http-answer.js';

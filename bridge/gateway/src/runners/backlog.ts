@@ -7,7 +7,7 @@ import type { Context } from '../context.js';
 import type { Connection } from './connection.js';
 
 const LOOK_EVERY_MS = 1_000;
-/** The code for "try again later". Runners back off when they get it, and keep their results. */
+/** The WebSocket close code for "try again later". Runners back off when they get it, and keep their results. */
 export const TRY_LATER = 1013;
 
 /**
@@ -19,8 +19,9 @@ export function boundMemory(
   parts: Pick<Context, 'clock' | 'limits' | 'log'>,
 ): void {
   const { clock, limits, log } = parts;
-  // Skip the idle connections, of which there may be thousands. They have no unprocessed input, so they cannot have
-  // made the gateway queue pongs since their last message.
+  // Cut the connections that do not read what the gateway sends, such as its pongs to a flood of pings. Skip the idle
+  // ones, of which there may be thousands: pings count as unprocessed input, so they have sent none since their last
+  // message.
   const busy = [...connections].filter(({ backlogBytes }) => backlogBytes > 0);
   for (const connection of busy) connection.cutIfSlow();
   // Unauthenticated connections have their own limit, so that they cannot get a runner disconnected.

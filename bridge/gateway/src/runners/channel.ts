@@ -8,7 +8,7 @@ import type { WebSocket } from 'ws';
 /** Receives a channel's events. */
 export interface ChannelListener {
   frame(data: Buffer, isBinary: boolean): void;
-  /** The runner has read everything before the ping with this mark. */
+  /** Receives the pong for `Channel.ping(mark)`, which shows that the runner has read everything before that ping. */
   pong?(mark: number): void;
   /** The channel has closed. No further event follows. */
   closed(code: number, reason: string): void;
@@ -24,7 +24,8 @@ export interface Channel {
   listen(listener: ChannelListener): void;
   send(text: string): void;
   /**
-   * Sends a WebSocket ping after all earlier messages. If a channel lacks this method, large requests are not paced.
+   * Sends a WebSocket ping after all earlier messages. Its pong shows when a large request has arrived, so that the
+   * next one can be sent. If a channel lacks this method, large requests are sent without waiting.
    */
   ping?(mark: number): void;
   close(code: number, reason: string): void;
@@ -38,8 +39,8 @@ export interface Channel {
 const meters = new WeakMap<WebSocket, Pick<Socket, 'bytesRead'>>();
 
 /**
- * Counts a WebSocket's bytes at its underlying socket. ws reports only whole messages, but partial ones take memory
- * too.
+ * Makes {@link bytesReceived} count a WebSocket's bytes at its underlying socket, because ws reports only whole
+ * messages and partial ones take memory too.
  */
 export function meterBy(webSocket: WebSocket, socket: Socket): void {
   meters.set(webSocket, socket);
