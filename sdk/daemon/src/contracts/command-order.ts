@@ -1,8 +1,8 @@
 /**
- * Defines and reads what the owner gives a job outside the journal: a command line, an environment and standard input.
- * These are files in the private folder `commands/`, under the job's id, so neither a gateway nor another user of the
- * socket can make, read or change them. `submit` writes them before it enqueues, the command executor reads them, the
- * broker removes them.
+ * Defines and reads the orders of `reelhost submit`: a job's command line, environment and standard input. They are
+ * kept outside the journal, as files in the private folder `commands/` that are named after the job's id. So neither a
+ * gateway nor another user of the broker's socket can create, read or change them. `submit` writes them before it
+ * enqueues the job, the command executor reads them, and the broker removes them.
  */
 import { existsSync, lstatSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +11,10 @@ import { readOwnedFile } from '../fs/owned-file.js';
 
 export { hasCommandOrder } from '@reelhost/protocol/internal';
 
-/** The tasks of `submit -- COMMAND`. How many `withUses` jobs run at once is limited only by their resources. */
+/**
+ * The tasks of `submit -- COMMAND`. `withUses` is for jobs with `--uses` and for steps. `[commands] concurrency` does
+ * not apply to it, so only their resources limit how many such jobs run at once.
+ */
 export const COMMAND_TASKS = { plain: 'reelhost.command.v1', withUses: 'reelhost.command-uses.v1' } as const;
 
 /**
@@ -29,18 +32,18 @@ export interface OrderedCommand {
   readonly umask: number;
   /** The submitter's `oom_score_adj`, on Linux. */
   readonly oomScore?: number | undefined;
-  /** The absolute paths of the files to flush. If it is absent, whole file systems are flushed. */
+  /** The absolute paths of the command's `--outputs`, which are flushed. If absent, whole file systems are flushed. */
   readonly outputs?: readonly string[] | undefined;
   /** Standard error goes to the pipe of standard output. */
   readonly mergeOutput?: boolean | undefined;
   /**
-   * The job's `--retries`, kept for `reelhost rerun`. The broker's limit of attempts cannot replace it, because that
-   * limit also counts the attempts before a `reelhost retry`.
+   * The job's `--retries`, kept for `reelhost rerun`. It cannot be derived from the broker's limit of attempts, because
+   * that limit also counts the attempts before a `reelhost retry`.
    */
   readonly retries?: number | undefined;
   /** What `reelhost rerun` must know once the order's files `env` and `stdin` are removed. Absent before 0.4.0. */
   readonly given?: {
-    /** The names of the submitter's own variables. */
+    /** The names of the variables that the job inherited from the submitter's shell. */
     readonly inherited: readonly string[];
     /** The names of `--env NAME`. */
     readonly named: readonly string[];
@@ -56,7 +59,10 @@ export interface OrderedCommand {
 /** The file `env`. Every order has one, and no job with an order runs without it. */
 export interface OrderedEnvironment {
   readonly schema: 'reelhost.environment/1';
-  /** From the submitter's shell: all variables for a command, those of `pass_env` for a task. Null: it was unset. */
+  /**
+   * Variables from the submitter's shell: all of them for a command, and those in `pass_env` for a task. A value is
+   * null if the variable was unset.
+   */
   readonly inherited: Readonly<Record<string, string | null>>;
   /** From `--env NAME`. */
   readonly named: Readonly<Record<string, string>>;
@@ -95,7 +101,10 @@ export function readOrderedEnvironment(stateDir: string, jobId: string): Ordered
   return readOrder<OrderedEnvironment>(stateDir, jobId, 'env', 'reelhost.environment/1');
 }
 
-/** Returns null at any failure and drops its cause, because a parser's message would quote the order's text. */
+/**
+ * Reads one JSON file of an order, and returns null on any failure. The error is discarded, because a parser's message
+ * would quote the file, which may hold secrets.
+ */
 function readOrder<Order extends { readonly schema: string }>(
   stateDir: string,
   jobId: string,

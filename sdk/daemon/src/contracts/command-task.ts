@@ -2,15 +2,15 @@
 import { readJobPlaceholder } from './job-placeholders.js';
 
 /**
- * `{name}`, or `{name:path}` for a value that is made an absolute path. A name with a dot is no field of the job's
- * arguments: see job-placeholders.ts.
+ * A placeholder in a task's command: `{name}`, or `{name:path}` if the value is to be made an absolute path. A name
+ * without a dot refers to a field of the job's arguments. For names with a dot, see job-placeholders.ts.
  */
 export interface Placeholder {
   readonly name: string;
   readonly isPath: boolean;
 }
 
-/** The bridge derives its task keys from these prefixes, so a command must never register one. */
+/** The prefixes of built-in tasks and of the bridge's tasks. The name of a `[[task]]` must not start with one. */
 const RESERVED = /^(?:reelbolt|reelhost|bencher)\./;
 const MAX_NAME_BYTES = 255;
 const BRACES =
@@ -44,7 +44,7 @@ function parse(template: string, isName: (name: string) => boolean): (string | P
   return parts.filter((part) => part !== '');
 }
 
-/** The fields that a command's placeholders name, each once. */
+/** Returns the names of the job's arguments that a command's placeholders refer to, without duplicates. */
 export function placeholdersOf(command: readonly string[]): string[] {
   return namesOf(command.flatMap(parseArgument)).filter((name) => !isOfJob(name));
 }

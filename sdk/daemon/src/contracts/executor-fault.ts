@@ -7,15 +7,15 @@
 export const EXECUTOR_FAULT_TASK = 'reelhost.fault.v1';
 
 export type ExecutorFault = {
-  /** Stable, such as `sandbox_unavailable`. */
+  /** A stable identifier of the fault, such as `sandbox_unavailable`. */
   readonly code: string;
   readonly message: string;
   readonly fix: string | null;
 };
 
 /**
- * The variable in which `up` gives an executor that returns from standby its minimum {@link sandboxStrength}. A weaker
- * sandbox is a fault.
+ * The environment variable in which `up` tells an executor that restarts after standby the {@link sandboxStrength} it
+ * had before. If its sandbox is now weaker, the executor reports a fault.
  */
 export const MIN_SANDBOX_VARIABLE = 'REELHOST_MIN_SANDBOX_STRENGTH';
 

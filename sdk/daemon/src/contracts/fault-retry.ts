@@ -15,6 +15,6 @@ export const RETRY_FAULTS_VARIABLE = 'REELHOST_RETRY_FAULTS';
 export type RetriedFault = ExecutorFault & {
   /** The start of the latest attempt that found the fault, in Unix milliseconds. */
   readonly triedAt: number;
-  /** This process has never been able to work. */
+  /** Whether the executor has been unable to work ever since its process started. */
   readonly isAtStart: boolean;
 };

@@ -1,7 +1,7 @@
 /**
- * Records when a gateway last answered this host. The record in `gateway-answers/` distinguishes an outage from a
- * mistyped address, even after a restart. It does not hold the start of an outage, because the gateway's state is
- * unknown while no request is sent.
+ * Records in `gateway-answers/` when a gateway last answered this host. If a gateway has answered before, a failed
+ * request means an outage and not a mistyped address, and the record shows this even after a restart. The start of an
+ * outage is not recorded, because the gateway's state is unknown while no request is sent.
  */
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -44,7 +44,10 @@ export class GatewayContact {
     return this.#answeredAt !== undefined || (this.#recorded() ?? -1) >= this.countsFrom;
   }
 
-  /** Calls `listener` at each failed request of an outage, and at its end. @returns a function that ends the calls */
+  /**
+   * Calls `listener` for each failed request during an outage, and with undefined when the outage ends.
+   * @returns a function that unsubscribes the listener
+   */
   watch(listener: (outage: GatewayOutage | undefined) => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
@@ -84,7 +87,7 @@ export class GatewayContact {
       makePrivateFolder(dirname(file));
       writeWhole(file, `${new Date(at).toISOString()}\n`);
     } catch {
-      // A full disk must not fail the request. A later answer writes the record.
+      // Ignore the failure, because a full disk must not fail the request. A later answer writes the record.
     }
   }
 }
@@ -95,7 +98,7 @@ function addressOf(gateway: string): string {
 }
 
 function recordOf(stateDir: string, gateway: string): string {
-  // An import would slow the start of every command.
+  // Load `node:crypto` only here, because a static import would slow the start of every command.
   const { hash } = process.getBuiltinModule('node:crypto');
   return join(stateDir, 'gateway-answers', hash('sha256', addressOf(gateway)));
 }

@@ -6,12 +6,15 @@ export interface GatewayOutage {
   readonly gateway: string;
   /** Why the latest request failed. */
   readonly why: string;
-  /** The gateway's last answer to this host, in Unix milliseconds. */
+  /** When the gateway last answered this host, in Unix milliseconds. */
   readonly answeredAt: number | undefined;
 }
 
 const MAX_WHY_CHARS = 120;
-/** An executor up to 0.8.0 sends only this sentence, and a broker up to 0.8.0 passes on nothing else. */
+/**
+ * Matches the `detail` text of an outage report. It is the fallback for the field `outage`, which executors up to 0.8.0
+ * do not send, and brokers up to 0.8.0 do not pass on.
+ */
 const OLDER_DETAIL =
   /^waiting for the fleet: the gateway is unavailable: (.*) \((\S+), no answer (?:yet|since (\S+))\)$/;
 

@@ -1,5 +1,6 @@
 /**
- * Finds the sockets on which a state directory's gateways take their owner's commands. Each is named after its process.
+ * Finds the sockets in a state directory on which gateways accept their owner's commands. Each socket's name contains
+ * the pid of its gateway.
  */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,7 +8,7 @@ import { MAX_SOCKET_PATH_BYTES } from '@reelhost/protocol';
 
 const NAME = /^gateway\.(\d+)\.sock$/;
 
-/** One socket. Its gateway may have been killed. */
+/** A gateway's socket file. It may have been left behind by a gateway that was killed. */
 export interface GatewaySocket {
   readonly path: string;
   readonly pid: number;

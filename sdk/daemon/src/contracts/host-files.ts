@@ -1,7 +1,8 @@
 /**
  * Defines the small files in a state directory through which daemons and commands share their state. Each is replaced
- * as a whole. The pause and the cancels are written by commands, which may run at once: the last one wins. Every other
- * file has one writing process. Other programs read them too, so fields are only ever added. Times are RFC 3339, UTC.
+ * as a whole. Commands write `bridge.control.json` and `bridge.cancel.json`, and if several do so at once, the last one
+ * wins. Every other file has one writing process. Other programs read these files too, so fields are only ever added.
+ * Times are RFC 3339, UTC.
  */
 
 import { closeSync, constants, fstatSync, openSync, readFileSync } from 'node:fs';
@@ -10,7 +11,10 @@ import { redactLine } from '@reelhost/protocol';
 import { writeWhole } from '../fs/whole-file.js';
 import { bootId } from '../platform/boot.js';
 
-/** `broker.address.json`: where the broker listens, or listened last. A command of cron or su finds it here. */
+/**
+ * `broker.address.json`: where the broker listens, or listened last. It lets a command find the socket without the
+ * environment of a login, as under cron or su.
+ */
 export interface BrokerAddressFile {
   readonly schema: 'reelhost.broker-address/1';
   readonly socket: string;
@@ -21,7 +25,10 @@ export interface BrokerAddressFile {
 /** A status file older than this means that the bridge is stuck. It equals three of the bridge's write intervals. */
 export const BRIDGE_STALE_MS = 15_000;
 
-/** `bridge.status.json` and `bencher.status.json`: written at every change, and often enough that its age shows a stuck bridge. */
+/**
+ * `bridge.status.json` and `bencher.status.json`. The bridge rewrites its file at every change and at a fixed interval,
+ * so an old file means that the bridge is stuck.
+ */
 export interface BridgeStatusFile extends BridgeView {
   readonly schema: 'reelhost.bridge-status/1';
   readonly pid: number;
@@ -37,7 +44,7 @@ export interface BridgeStatusFile extends BridgeView {
   readonly reason?: string;
   /** When the bridge tries to connect next. Null unless it waits for that. */
   readonly nextAttemptAt: string | null;
-  /** Why the bridge is paused: `owner`, or a rule of work-gate.ts. */
+  /** Why the bridge is paused: `owner` for the owner's pause, or else a {@link GuestCode}. */
   readonly pauseCode: string | null;
   readonly pauseNote: string | null;
   readonly pausedUntil: string | null;
@@ -62,7 +69,7 @@ export interface BridgeView {
   readonly broker: 'absent' | 'ready' | 'wedged' | 'full';
   /** The job types that the gateway may assign. */
   readonly jobTypes: readonly string[];
-  /** Tasks that executors serve here and the gateway does not learn of. */
+  /** The tasks that this host's executors serve but that the bridge does not offer to the gateway. */
   readonly notOffered: readonly { readonly task: string; readonly reason: string }[];
   readonly skewMs: number | null;
   readonly jobs: readonly BridgeJob[];
@@ -87,11 +94,14 @@ export interface ModelRelayView {
   readonly unloadProblem?: string;
   /** The server has answered 401 or 403, and has accepted no key since. Since 0.5.0. */
   readonly isKeyRejected?: boolean;
-  /** Requests since the bridge started. `failed` includes the server's own errors; `refused` ones were turned away. */
+  /**
+   * The number of successful requests since the bridge started. `failed` counts the failed ones, including error
+   * replies of the model server. `refused` counts those that the bridge rejected without forwarding them.
+   */
   readonly served: number;
   readonly failed: number;
   readonly refused: number;
-  /** The host is connected to a reelhost gateway, which relays nothing. */
+  /** True if the relay is unused because the host's gateway is a reelhost gateway, which sends no model requests. */
   readonly isUnused?: boolean;
 }
 
@@ -101,7 +111,7 @@ export interface BridgeJob {
   /** The epoch of the lease, which grows with each assignment of the job. */
   readonly epoch: number | null;
   readonly sessionId: string | null;
-  /** How long the lease can still be trusted. */
+  /** How much longer the bridge can rely on the job's lease. */
   readonly leaseLeftMs: number | null;
   /** The op in progress. Null between ops. */
   readonly op: string | null;
@@ -115,22 +125,25 @@ export interface BridgeJob {
   /** Whether cancelling this job makes the host take no job from the gateway for 2 minutes. */
   readonly drainsAfterCancel?: boolean;
   /**
-   * Set only if `pause --now` keeps the job. Unless the pause is over by this time, the job fails or loses its Remotion
-   * workspace.
+   * The time by which a pause must end, or else the job fails or loses its Remotion workspace. Set only if the job
+   * would stay on this host during `pause --now`.
    */
   readonly resumeBy?: string;
-  /** When the job's token ends. The job fails unless it is over by then. */
+  /**
+   * The time by which the job must finish, or else it fails. It is just before the job's token expires, or the deadline
+   * of a drain if that is earlier.
+   */
   readonly finishBy?: string;
   /** At this time the job's current op continues in spite of `pause --now`. Since 0.6.0. */
   readonly continuesAt?: string;
   /** `pause --now` does not hand this job back. Since 0.6.0. */
   readonly staysInPause?: boolean;
-  /** The job's current work must not be suspended. Since 0.6.0. */
+  /** True if the job keeps running while `pause --now` or a `[guest]` rule suspends other work. Since 0.6.0. */
   readonly runsOn?: boolean;
-  /** The job's name and organisation, if the gateway gave them. Printable, and for showing only. */
+  /** The job's name and organisation, if the gateway sent them. They are safe to print, and only for display. */
   readonly name?: string | undefined;
   readonly org?: string | undefined;
-  /** What the gateway says that the job belongs to. Printable, and for showing only. */
+  /** The workspace, project and workflow of the job, as the gateway names them. Safe to print, and only for display. */
   readonly display?: {
     readonly workspaceName?: string | undefined;
     readonly projectName?: string | undefined;
@@ -178,7 +191,7 @@ export interface GuestStatusFile {
   readonly awakeRefusal?: string | null;
 }
 
-/** Why a guest may not work. */
+/** Why the `[guest]` rules forbid the host to work. */
 export type GuestCode = 'outside_hours' | 'in_use' | 'on_battery' | 'presence_unknown';
 
 /** The rules for when and how a host may work: the table `[guest]` of the configuration. */

@@ -5,7 +5,10 @@
 
 export type DependencyField = 'id' | 'state' | 'stdout' | 'result' | 'error';
 
-/** `{after.2.result.a.b}`. `number` counts from 1; without it, the job's only dependency is meant. */
+/**
+ * A parsed `{after.…}` placeholder, such as `{after.2.result.a.b}`. `number` selects a dependency, counting from 1. If
+ * it is undefined, the placeholder refers to the job's only dependency.
+ */
 export interface AfterPlaceholder {
   readonly kind: 'after';
   readonly number: number | undefined;
@@ -34,13 +37,16 @@ export function readJobPlaceholder(name: string): JobPlaceholder | undefined {
   return field && { kind: 'after', number, field, path: path?.split('.') ?? [] };
 }
 
-/** Reads a task's `stdin`. Without a number it stands for all dependencies. Undefined if it breaks {@link STDIN_RULE}. */
+/**
+ * Parses the `stdin` key of a `[[task]]`, or returns undefined if it breaks {@link STDIN_RULE}. Here an `{after.…}`
+ * placeholder without a number stands for all of the job's dependencies.
+ */
 export function readStdinPlaceholder(text: string): AfterPlaceholder | undefined {
   const found = readJobPlaceholder(/^\{([^{}:]+)\}$/.exec(text)?.[1] ?? '');
   return found?.kind === 'after' && found.number !== 0 ? found : undefined;
 }
 
-/** What a job must have, so that some placeholders can be filled. */
+/** The resources and dependencies that a job needs for its `{uses.…}` and `{after.…}` placeholders to be filled. */
 export type JobDemands = {
   /** The resources of which the job must hold named units. */
   readonly units: string[];
@@ -65,7 +71,7 @@ export function demandsOf(names: readonly string[], stdin?: AfterPlaceholder): J
   return { units, after, single };
 }
 
-/** Why a job with so many dependencies cannot fill the placeholders, or undefined. */
+/** Returns why the `{after.…}` placeholders cannot be filled from `count` dependencies, or undefined if they can. */
 export function dependencyCountFault({ after, single }: JobDemands, count: number): string | undefined {
   if (count < after) {
     const needed = after === 1 ? 'a dependency' : `${after} dependencies`;

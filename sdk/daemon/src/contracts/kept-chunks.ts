@@ -1,7 +1,7 @@
 /**
- * Remembers where each chunked encode keeps its temporary files. Unlike a work folder, this folder outlives its
- * executor. It is removed when the job succeeds, fails for good or is cancelled, and at the latest with the job's
- * order.
+ * Records the folder in which each chunked encode keeps its temporary files. Unlike a work folder (work-folders.ts), it
+ * outlives its executor. It is removed when the job succeeds, fails for good or is cancelled, and at the latest once
+ * the job's order is gone.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -14,7 +14,10 @@ import { flushFolder } from '../platform/flush.js';
 import { type Command, commandKey, hasReachableChunks, NOTES, notedJobs, readNote, writeNote } from './chunk-notes.js';
 import { readLocalOrder, workFolderName } from './local-run.js';
 
-/** The job's folder: its earlier one, that of a failed job with the same command, or a new one in `parent`. */
+/**
+ * Returns the job's folder of chunks. It reuses the job's own folder, or takes over that of a failed job with the same
+ * command, or else creates one in `parent`.
+ */
 export function openChunkFolder(stateDir: string, jobId: string, parent: string, order: Command): string {
   const command = commandKey(order);
   makePrivateFolder(join(stateDir, NOTES));
@@ -32,9 +35,9 @@ export function openChunkFolder(stateDir: string, jobId: string, parent: string,
 }
 
 /**
- * Returns the job's folder of chunks, or undefined if it has none. A link does not count, because another user could
- * have put one beside a shared output.
- * @param exists the default treats a disk error as a missing folder
+ * Returns the job's folder of chunks, or undefined if it has none. A symbolic link at that path is ignored, because the
+ * output's folder may be shared, and another user could have put the link there.
+ * @param exists tests whether the folder exists. The default treats a disk error as a missing folder
  */
 export function chunkFolderOf(
   stateDir: string,
@@ -46,7 +49,7 @@ export function chunkFolderOf(
   return lstatSync(folder).isDirectory() ? folder : undefined;
 }
 
-/** Offers the chunks of a failed job to the next one with the same command. */
+/** Marks a failed job's chunks as free, so that the next job with the same command can take them over. */
 export function freeChunks(stateDir: string, jobId: string): void {
   const note = readNote(stateDir, jobId);
   if (note !== undefined) writeNote(stateDir, jobId, { ...note, isFree: true });

@@ -18,20 +18,20 @@ import { RetentionClock } from './retention-clock.js';
 export { LOCAL_RUN_TASK } from './local-run-task.js';
 export { noteWorkFolder, sweepWorkFolders, workFolderName } from './work-folders.js';
 
-/** What the person typed, and where. */
+/** The order of a `reelhost run` job: the user's command, and the context in which it was typed. */
 export interface LocalRunOrder {
   readonly schema: 'reelhost.run/1';
   /** The words after `ffmpeg`. */
   readonly argv: readonly string[];
-  /** The folder that relative names belong to; absolute. */
+  /** The absolute path of the folder against which relative paths are resolved. */
   readonly cwd: string;
-  /** The person has allowed what the validator refuses: the command runs as it was typed. */
+  /** Whether the user gave `--unchecked`. The command then runs as typed, even if the validator would refuse it. */
   readonly unchecked: boolean;
   /** The person's umask, for the outputs. */
   readonly umask: number;
-  /** `reelhost watch` found the file; nobody named it. */
+  /** Set if the input is a file that `reelhost watch` found, and not one that the user named. */
   readonly found?: FoundFile;
-  /** The executor plans the command for this input. `argv` then only names the input and the output. */
+  /** Set if the executor plans the command from a preset. `argv` then only names the input and the output. */
   readonly preset?: PresetOrder | undefined;
   /**
    * Whether a read error in an input is tolerated, for a command that the user typed. A preset has its own option in
@@ -48,7 +48,9 @@ export interface LocalRunOrder {
    */
   readonly ffmpeg?: string | undefined;
   readonly pipes?: LocalPipes | undefined;
-  /** Default: chunks only for a preset with a long input. */
+  /**
+   * The length of a chunk in seconds. By default, only a preset with a long video as its input is encoded in chunks.
+   */
   readonly chunkSec?: number | 'off' | undefined;
   readonly gateway?: GatewayOrder | undefined;
   /** What the parts of a chunked encode inherit from the job. */
@@ -58,7 +60,7 @@ export interface LocalRunOrder {
    * and the input still has the fingerprint `step.mark`.
    */
   readonly step?: StepOrder | undefined;
-  /** Nothing is encoded: this job removes what the cancelled job with this id has left at `gateway`. */
+  /** The id of a cancelled job. If set, this job encodes nothing, and only removes what that job left at `gateway`. */
   readonly clears?: string | undefined;
 }
 
@@ -67,11 +69,14 @@ export interface StepOrder {
   readonly of: string;
   readonly input: string;
   readonly mark: string;
-  /** The encode would not retry this part after a kill, so the part may wait for free memory instead of failing. */
+  /**
+   * True if the encode would not retry this part after it is killed. If other programs have used up the memory, the
+   * part may then wait for free memory and run again instead of failing.
+   */
   readonly isLastTry?: boolean;
 }
 
-/** The fleet that encodes. */
+/** The gateway whose fleet runs the encode. */
 export interface GatewayOrder {
   readonly url: string;
   /** Default: the job's own `token` file. */
@@ -81,7 +86,7 @@ export interface GatewayOrder {
   readonly org?: string | undefined;
 }
 
-/** Options of `enqueue`. */
+/** The `enqueue` options that the parts of a chunked encode inherit from its job. */
 export interface StepTerms {
   readonly priority?: number | undefined;
   readonly uses?: readonly string[] | Readonly<Record<string, number>> | undefined;
@@ -89,7 +94,10 @@ export interface StepTerms {
   readonly timeoutMs?: number | undefined;
 }
 
-/** The Unix sockets at which a waiting `reelhost run` serves its standard streams, and its process. */
+/**
+ * The Unix sockets at which a waiting `reelhost run` serves its standard streams. `pid` and `mark` identify that
+ * command's process.
+ */
 export interface LocalPipes {
   readonly stdin?: string;
   readonly stdout?: string;
@@ -160,14 +168,14 @@ const JOB_ID = /^[0-9a-f]{32}$/;
 /** Writes an order before its job is enqueued. @throws the error of the file system */
 export function writeLocalOrder(stateDir: string, jobId: string, order: LocalRunOrder): void {
   const folder = openOrders(stateDir);
-  // Remove old orders only for a newly submitted job, because only its submitter has first renewed the orders of the
-  // unfinished jobs.
+  // Remove old orders only for a newly submitted job, not for a part or a clean-up job. Only the submitter of a new job
+  // first renews the orders of the unfinished jobs, which could otherwise be removed as old.
   if (order.step === undefined && order.clears === undefined && isOrderSweepDue(stateDir)) removeOldOrders(folder);
-  // Replace an existing order, because two watches of one folder order the same job.
+  // Replace an existing order, because two watches of one folder submit a file under the same job id.
   writeWhole(join(folder, `${jobId}.json`), JSON.stringify(order));
 }
 
-/** Whether the next order of a new job removes the old ones. */
+/** Whether a sweep is due, so that {@link writeLocalOrder} will remove the expired orders for the next new job. */
 export function isOrderSweepDue(stateDir: string): boolean {
   return Math.abs(ageMs(join(stateDir, FOLDER, SWEPT))) >= SWEEP_EVERY_MS;
 }
@@ -178,7 +186,7 @@ export function openOrders(stateDir: string): string {
   return join(stateDir, FOLDER);
 }
 
-/** A file that is kept as long as the job's order. */
+/** Returns the path of one of a job's files in the orders' folder. Such a file expires like an order. */
 export function jobFile(
   stateDir: string,
   jobId: string,
@@ -194,7 +202,8 @@ export function renewLocalOrder(stateDir: string, jobId: string): void {
 }
 
 /**
- * Removes the order and files of a job that will not run again. A watch may still need the fingerprints of its outputs.
+ * Removes the order, log, report and list of finished outputs of a job that will not run again. The file with the
+ * outputs' fingerprints stays, because a watch may still need it.
  */
 export function removeLocalOrder(stateDir: string, jobId: string): void {
   for (const suffix of ['.json', '.log', '.report', FINISHED])
@@ -213,26 +222,29 @@ function removeOldOrders(folder: string): void {
       rmSync(join(folder, name), { force: true, recursive: true });
 }
 
-/** A complete output that has a hidden name, and is waiting for its final one. */
+/** A complete output that is still under its hidden name `beside`, and is yet to be renamed to `to`. */
 export interface FinishedFile {
   readonly beside: string;
   readonly to: string;
   /** The name to use if `to` is taken. */
   readonly instead: string;
   readonly replaces: boolean;
-  /** A watch's playlist names this file, so `to` must end up with its bytes. Since 0.13.0. */
+  /**
+   * True if a playlist among a watch's results refers to this file. Its content must then end up at `to`, and not under
+   * another name. Since 0.13.0.
+   */
   readonly isSegment?: boolean;
   /** The file's device and inode, which a rename keeps. A reboot may change the device. */
   readonly id: string;
   readonly bytes: number;
 }
 
-/** Notes all outputs of a job, durably, before the first gets its name. */
+/** Durably records all outputs of a job. Call it before the first output is renamed to its final name. */
 export function noteFinished(stateDir: string, jobId: string, files: readonly FinishedFile[]): void {
   writeWhole(join(stateDir, FOLDER, `${jobId}${FINISHED}`), JSON.stringify(files));
 }
 
-/** The outputs that an earlier run of the job has noted. */
+/** Returns the outputs that an earlier attempt of the job recorded with {@link noteFinished}. */
 export function readFinished(stateDir: string, jobId: string): readonly FinishedFile[] {
   const path = join(stateDir, FOLDER, `${jobId}${FINISHED}`);
   return existsSync(path) ? (JSON.parse(readOwnedFile(path)) as FinishedFile[]) : [];

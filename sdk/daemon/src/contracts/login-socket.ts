@@ -7,7 +7,10 @@ import { basename, dirname, join } from 'node:path';
  */
 export const LOGIN_SOCKET_VARIABLE = 'REELHOST_LOGIN_SOCKET';
 
-/** An executor's socket has the same name beside the default socket and beside the persistent one. */
+/**
+ * Returns the path that has the file name of `socket`, in the folder of `main`. It maps a socket's path between the
+ * folder of the default socket and that of the persistent one.
+ */
 export function socketBeside(main: string, socket: string): string {
   return join(dirname(main), basename(socket));
 }

@@ -19,7 +19,7 @@ export interface OfferedText {
   readonly pattern?: string | undefined;
 }
 
-/** The entries of `offer_args`, by their kind. */
+/** The entries of `offer_args`, split into allowed values, numeric ranges and free text. */
 export interface OfferedArgs {
   /** The values that a sender may choose, by argument. */
   readonly args: Readonly<Record<string, readonly OfferedValue[]>>;
@@ -37,21 +37,23 @@ export interface InputLimits {
 }
 
 export const DEFAULT_INPUT_LIMITS: InputLimits = { maxFiles: 20_000, maxBytes: 16 * 1024 ** 3 };
-/** The staged inputs and their list must fit into a session's quota. */
+/** The highest limits that a task may set. They keep the staged inputs and their list within a session's quota. */
 export const HIGHEST_INPUT_LIMITS: InputLimits = { maxFiles: 100_000, maxBytes: 31 * 1024 ** 3 };
 
 export interface Offer extends OfferedArgs {
   readonly task: string;
-  /** The broker's names of the processes that the owner has configured for this task. */
+  /** The names by which the broker knows the executors that the owner has configured for this task. */
   readonly executors: readonly string[];
   /**
    * Set if the task is a `[[task]]`. Its result then comes from reelhost's command executor, not from a user's
    * executor.
    */
   readonly isCommand?: true | undefined;
-  /** Set if the task's command has `{file}`, which the owner's `defaults` must not fill for a sender. */
+  /**
+   * Set if the task's command has `{file}`. A sender must then supply the file, even if the task's `defaults` name one.
+   */
   readonly needsFile?: true | undefined;
-  /** The arguments whose files and folders a sender may bring. Unset if there are none. */
+  /** The arguments for which a sender may upload files and folders. Unset if there are none. */
   readonly inputs?: readonly string[] | undefined;
   /** Default: {@link DEFAULT_INPUT_LIMITS}. */
   readonly inputLimits?: InputLimits | undefined;
@@ -66,13 +68,13 @@ export interface OfferState extends OfferedArgs, Pick<Offer, 'task' | 'inputs' |
   readonly problem: 'unserved' | 'not_idempotent' | null;
 }
 
-/** What {@link offerStates} reads of an entry of the broker's registry. */
+/** An executor in the broker's registry, with only the fields that {@link offerStates} reads. */
 interface Server {
   readonly name?: string | undefined;
   readonly tasks: Readonly<Record<string, { readonly idempotent?: boolean | undefined }>>;
 }
 
-/** Decides which offers the executors in this registry can fulfil. An executor on standby counts. */
+/** Returns the state of each offer, given the executors in the broker's registry, including those on standby. */
 export function offerStates(offers: readonly Offer[], runtimes: readonly Server[]): OfferState[] {
   return offers.map((offer) => ({
     task: offer.task,
@@ -103,7 +105,7 @@ export function describeRange({ min, max, isWhole }: OfferedRange): string {
 export const FLEET_FLAGS = { offers: '--serve-offers', transfers: '--serve-transfers', send: '--send' } as const;
 
 /**
- * `up` passes the `token_file` of a watch or a task in this variable. The value may be the token itself, pasted by
- * mistake, and other users can read a command line.
+ * The environment variable in which `up` passes the `token_file` of a watch or a task. An argument would be unsafe:
+ * other users can read a command line, and the value may be the token itself, pasted by mistake.
  */
 export const TOKEN_FILE_VARIABLE = 'REELHOST_UP_TOKEN_FILE';

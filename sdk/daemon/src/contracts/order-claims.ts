@@ -1,7 +1,8 @@
 /**
- * Manages claim files, which show that a living process of the owner is submitting or retrying a job. The broker keeps
- * a claimed order that has no job yet, and takes a claim as proof that a `retry` comes from the owner. The file is
- * empty and has all facts in its name, so it is never torn. A claim ends with its process and needs no flush.
+ * Manages claim files, which show that a running process of the owner is submitting or retrying a job. The broker does
+ * not remove a claimed order whose job is not enqueued yet, and it accepts a claim as proof that a `retry` comes from
+ * the owner. A claim file is empty and has all its data in its name, so it is never half-written. It needs no flush,
+ * because a claim is valid only while its process runs.
  */
 import { existsSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,15 +18,18 @@ export interface Claim {
   release(): void;
 }
 
-/** A process in another PID namespace cannot be looked up, so its claim expires. */
+/** How long a claim from another PID namespace is valid. It must expire, because its process cannot be looked up. */
 const UNSEEN_FOR_MS = 3_600_000;
 
-/** Creates the folder of the orders. @throws the error of the file system */
+/** Creates the folder of the claims, and the orders' folder that contains it. @throws the error of the file system */
 export function openClaims(stateDir: string): void {
   makePrivateFolder(claimsFolder(stateDir));
 }
 
-/** Call {@link openClaims} first. @throws the error of the file system */
+/**
+ * Creates this process's claim file for a job. Call {@link openClaims} first.
+ * @throws the error of the file system
+ */
 export function claimJob(stateDir: string, jobId: string): Claim {
   const facts = [jobId, process.pid, processMark(process.pid) ?? '', bootId() ?? '', pidNamespace()];
   const name = facts.map(encodeURIComponent).join(',');

@@ -14,7 +14,7 @@ export const CODE_LETTERS = '23456789ABCDEFGHJKLMNPQRSTUVWXYZ';
 export const CODE_LENGTH = 8;
 const FINGERPRINT_LENGTH = 16;
 
-/** One letter for each byte. 256 is a multiple of 32, so all letters are equally likely. */
+/** Maps each byte to one of {@link CODE_LETTERS}. 256 is a multiple of 32, so all letters are equally likely. */
 export function lettersOf(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => CODE_LETTERS[byte % CODE_LETTERS.length]).join('');
 }
@@ -25,7 +25,10 @@ export function authorityFingerprint({ publicKey }: X509Certificate): string {
   return lettersOf(createHash('sha256').update(key).digest().subarray(0, FINGERPRINT_LENGTH));
 }
 
-/** What a person typed, without dashes and blanks: the code, and the fingerprint or an empty text. */
+/**
+ * Splits a typed invitation into its code and its fingerprint, which is '' if there is none. Dashes, whitespace and
+ * case are ignored. Returns undefined if the invitation is malformed.
+ */
 export function readInvitation(typed: string): { readonly code: string; readonly fingerprint: string } | undefined {
   const letters = typed.replace(/[\s-]/g, '').toUpperCase();
   const isWhole = [CODE_LENGTH, CODE_LENGTH + FINGERPRINT_LENGTH].includes(letters.length);
@@ -43,7 +46,7 @@ export interface PairRequest {
   readonly publicKey: string;
   /** A name for people, such as the hostname. */
   readonly name: string;
-  /** The clock of the computer, RFC 3339. */
+  /** The current time on the joining computer, RFC 3339. */
   readonly ts: string;
   /** Signature of {@link pairingText} as base64url. */
   readonly sig: string;

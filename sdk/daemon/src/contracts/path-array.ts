@@ -1,6 +1,7 @@
 /**
- * Returns the entries of an input's value, if that is an array. The JSON of an array of strings counts too, because a
- * command line gives only strings. `[2024]` and `[draft] notes` stay names.
+ * Returns the value of a task's input as an array, or undefined if it is not one. A string that holds a JSON array of
+ * strings is parsed, because a command line can pass only strings. Other strings, such as `[2024]` and `[draft] notes`,
+ * are ordinary file names.
  */
 export function pathArrayOf(value: unknown): unknown[] | undefined {
   if (Array.isArray(value)) return value;

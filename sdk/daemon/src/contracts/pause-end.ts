@@ -1,7 +1,8 @@
 /**
- * Decides when a timed pause ends, whatever happens to the wall clock. It ends at the earlier of two times: `until`,
- * and an uptime. The broker then records the end, so that not even a reboot with an earlier clock revives the pause.
- * Under WSL 2 the uptime misses a sleep, so a pause ends late there if the clock is set back and the host then sleeps.
+ * Decides when a timed pause ends, even if the wall clock is changed. The pause ends when the wall clock reaches
+ * `until` or the uptime reaches `untilUptimeSec`, whichever comes first. The broker then records the end, so that the
+ * pause does not come back after a reboot with an earlier clock. Under WSL 2 the uptime does not count sleep, so a
+ * pause ends late there if the clock is set back and the host then sleeps.
  */
 import { readFileSync } from 'node:fs';
 import { uptime } from 'node:os';
@@ -16,8 +17,8 @@ export interface PauseEnd {
   /** RFC 3339. */
   readonly until: string;
   /**
-   * The host's uptime at the end of the pause. After a reboot, the host needs at least the pause's length to reach this
-   * uptime. Since 0.5.0.
+   * The host's uptime at the end of the pause. A reboot resets the uptime, but cannot end the pause early, because this
+   * value is at least the pause's length. Since 0.5.0.
    */
   readonly untilUptimeSec?: number;
 }

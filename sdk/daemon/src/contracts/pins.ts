@@ -1,9 +1,11 @@
 /**
- * A pin gives a session a cached source without a copy. It is a hard link to the entry's content, in a folder beside
- * the session that a sandbox shows read-only. The staged name is a relative symbolic link to the pin.
+ * Manages pins, which give a session a cached source without a copy. A pin is a hard link to the cache entry's content.
+ * It is in a folder beside the session, which is read-only inside a sandbox. The staged file in the session is a
+ * relative symbolic link to the pin.
  *
- * That link is the only record, so it survives a restart and can be renamed or removed like a file. Code that does not
- * know pins refuses it, like any symbolic link, so the broker makes copies for such an executor.
+ * That symbolic link is the only record of the pin's use, so it survives a restart and can be renamed or removed like a
+ * file. An executor without support for pins refuses all symbolic links, so the broker replaces the pins with copies
+ * before such an executor gets a job of the session.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, readlinkSync, type Stats } from 'node:fs';
@@ -13,7 +15,7 @@ import { flushTree } from '../fs/program-output.js';
 import { type TreeBounds, type TreeEntry, walkTree } from '../fs/tree-walk.js';
 import { pinFolderOf } from './state-dir.js';
 
-/** A depth limit for walks, which exceeds that of any path that an op can name. */
+/** The depth limit for walking a session's directory. It is deeper than any path that an op can name. */
 export const MAX_DEPTH = 512;
 const PIN_NAME = /^[0-9a-f]{24}$/;
 
@@ -26,7 +28,10 @@ export function newPinPath(root: string): string {
   return join(pinFolderOf(root), randomBytes(12).toString('hex'));
 }
 
-/** The target of the symbolic link at the session path `name`. It is relative, so it names no folder of the owner. */
+/**
+ * Returns the target for the symbolic link from the session path `name` to a pin. The target is relative, so that it
+ * does not reveal the owner's folders.
+ */
 export function pinLinkText(root: string, name: string, pinPath: string): string {
   return `${'../'.repeat(name.split('/').length)}${basename(pinFolderOf(root))}/${basename(pinPath)}`;
 }
@@ -66,7 +71,7 @@ export function walkSession(
   });
 }
 
-/** The files of the pinned sources, by session path. */
+/** Returns a map from each session path that links to a pin to the path of that pin. */
 export async function listPins(root: string, maxFiles: number): Promise<Map<string, string>> {
   const pins = new Map<string, string>();
   if (!existsSync(pinFolderOf(root))) return pins;

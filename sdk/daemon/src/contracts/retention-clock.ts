@@ -1,7 +1,7 @@
 /**
- * Provides the time against which old data is removed. A removal cannot be undone, so this clock follows a forward step
- * of the wall clock only after the new time has lasted for an hour. A file keeps the readings across restarts, in case
- * a host starts with a wrong clock.
+ * Provides the clock by which the age of data is measured before its removal. A removal cannot be undone, so if the
+ * wall clock jumps forward, this clock follows only after the new time has lasted for an hour. A file keeps the
+ * readings across restarts, in case a host starts with a wrong clock.
  */
 import { readFileSync } from 'node:fs';
 import { writeWhole } from '../fs/whole-file.js';
@@ -17,7 +17,9 @@ export class RetentionClock {
     this.#readings = readingsIn(file);
   }
 
-  /** Returns the time in Unix milliseconds. It equals `wallMs` while the wall clock runs evenly, and is never later. */
+  /**
+   * Returns the time in Unix milliseconds. It equals `wallMs` unless the wall clock has jumped, and never exceeds it.
+   */
   now(wallMs: number = Date.now()): number {
     const [earlier, later] = this.#readings;
     if (wallMs >= later + SETTLE_MS) this.#record(later, wallMs);
@@ -30,7 +32,7 @@ export class RetentionClock {
     try {
       writeWhole(this.file, `${earlier} ${later}\n`, { flush: false });
     } catch {
-      // A full disk must not stop the removal of old data.
+      // Ignore the failure, because a full disk must not stop the removal of old data.
     }
   }
 }

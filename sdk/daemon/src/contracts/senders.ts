@@ -5,8 +5,8 @@
 import { hash, randomBytes } from 'node:crypto';
 
 /**
- * Anybody may POST `{code}` here, which uses nothing up and returns the `senderId` of the invitation. `{code, tokenHash}`
- * uses the invitation.
+ * The route at which a sender joins. Anybody may POST here. The body `{code}` only returns the invitation's `senderId`,
+ * and leaves the invitation valid. The body `{code, tokenHash}` redeems the invitation.
  */
 export const SENDER_PAIR_PATH = '/v1/pair/sender';
 

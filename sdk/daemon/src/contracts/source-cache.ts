@@ -2,9 +2,9 @@
  * Measures the folder in which a host's executors cache staged objects, and decides which entries to evict.
  *
  * The folder has no index and no lock. An entry is one file, and its modification time is its last use. Its content may
- * be in a second file, which sessions pin with hard links. Any process may remove any file at any time: a pin keeps its
- * content, a reader keeps its open file or notices that it was cut, and a writer notices the removal. Evictions are
- * synchronous, so that no check of the free space in this process overtakes one.
+ * be in a second file, which sessions pin with hard links. Any process may remove any file at any time. This is safe
+ * because a pin keeps its content, a reader keeps its open file or notices that it was truncated, and a writer notices
+ * the removal. Evictions are synchronous, so that this process never checks the free space in the middle of one.
  */
 import {
   accessSync,
@@ -27,16 +27,19 @@ const DEFAULT_SOURCE_CACHE_BYTES = 10 * 1024 ** 3;
 /** The suffix of an entry that is being written. */
 export const UNFINISHED_SOURCE = '.part';
 /**
- * The suffix of an entry's content file. It has no dot, or 0.3.0 would treat the file as an entry and truncate it under
- * a pin.
+ * The suffix of an entry's content file. It has no dot, because version 0.3.0 would otherwise take the file for an
+ * entry, and could truncate it while a session has it pinned.
  */
 export const SOURCE_CONTENT = '-content';
-/** An unfinished entry that has not grown for this long may be taken over. */
+/** An unfinished entry that has not grown for this long is stalled, and another download may take it over. */
 export const STALLED_SOURCE_MS = 5_000;
 
 /** An unfinished entry that has not grown for this long is abandoned, because no transfer survives such a stall. */
 const ABANDONED_MS = 10 * 60_000;
-/** A listing reads every entry. Small entries are limited by number, so that they cannot evict the large ones. */
+/**
+ * The maximum number of small entries. The number is limited because listing the folder reads every entry. Only small
+ * entries count, so that a flood of them cannot evict the large ones.
+ */
 const MAX_SMALL_ENTRIES = 1_000;
 const SMALL_BYTES = 1024 ** 2;
 /**
@@ -46,13 +49,14 @@ const SMALL_BYTES = 1024 ** 2;
  */
 const GROWTH_PER_LISTING = 0.01;
 /**
- * The headroom for what programs can write between two checks of the disk. A small disk keeps an eighth of its size.
+ * The free disk space that the cache leaves, on top of the reserve, for what programs can write between two checks of
+ * the disk. On a small disk, this headroom is an eighth of the disk's size.
  */
 const MAX_HEADROOM_BYTES = 2 * 1024 ** 3;
 
 interface Entry {
   readonly paths: readonly string[];
-  /** An unfinished entry has its final length from the start, if that is known. */
+  /** The size of the entry's files. An unfinished entry already has its final size, if that is known. */
   readonly bytes: number;
   readonly diskBytes: number;
   /** The part of `diskBytes` that an eviction frees: none while a session has pinned the entry. */
@@ -61,7 +65,7 @@ interface Entry {
   readonly isUnfinished: boolean;
 }
 
-/** Only `empty` throws. A folder that is missing or cannot be read counts as empty. */
+/** The source cache's folder. If it is missing or unreadable, it counts as empty. Only {@link empty} throws. */
 export class SourceCacheFolder {
   readonly path: string;
   /** Set after an eviction. It resolves when the file system reports the freed space, which all processes then see. */
@@ -75,7 +79,10 @@ export class SourceCacheFolder {
     this.path = join(stateDir, 'source-cache');
   }
 
-  /** The limit if the owner has set none. A pool worker serves many customers, and keeps nothing of them. */
+  /**
+   * Returns the cache's size limit for when the owner has set none. It is 0 on a pool worker, which serves many
+   * organisations and so should keep none of their files.
+   */
   defaultLimitBytes(): number {
     try {
       const { kind } = JSON.parse(readHostFile(this.stateDir, 'bridgeStatus')) as BridgeStatusFile;
@@ -85,7 +92,7 @@ export class SourceCacheFolder {
     }
   }
 
-  /** The finished entries, and the disk space of all files. */
+  /** Returns the number of finished entries, and the disk space that all entries use, including unfinished ones. */
   usage(): { objects: number; bytes: number } {
     return usageOf(this.#entries());
   }
@@ -112,7 +119,7 @@ export class SourceCacheFolder {
     return freeableOf(this.#entries());
   }
 
-  /** The space that evictions can free on the disk of `folder`, which may be a hung mount. */
+  /** Returns the space that evictions can free on the disk of `folder`. It is async because that disk may hang. */
   async bytesOnDiskOf(folder: string): Promise<number> {
     const stats = await stat(folder).catch(() => undefined);
     return stats === undefined ? 0 : this.#bytesOnDevice(() => stats.dev);
@@ -131,14 +138,18 @@ export class SourceCacheFolder {
     }
   }
 
-  /** Evicts down to `limitBytes`, but spares running downloads. @returns false, and evicts nothing, if they alone exceed it */
+  /**
+   * Evicts entries until the cache fits into `limitBytes`, but never a running download.
+   * @returns false if the running downloads alone exceed the limit, in which case nothing is evicted
+   */
   trim(limitBytes: number): boolean {
     return this.#trim(this.#entries(), limitBytes, 0) >= 0;
   }
 
   /**
-   * Evicts like {@link trim}, after an unfinished entry has been given its length `bytes`. It also frees space for the
-   * next entries.
+   * Evicts like {@link trim} for a new entry, whose unfinished file must already have its length `bytes`. In a large
+   * cache it also frees space for the next entries, so that they need no new listing of the folder.
+   * @returns whether the new entry fits within `limitBytes`
    */
   admit(limitBytes: number, bytes: number): boolean {
     const left = this.#allowance;
@@ -154,7 +165,10 @@ export class SourceCacheFolder {
     return remainingBytes >= 0;
   }
 
-  /** Tries to leave `spareBytes` of the limit free. @returns what is free, which is negative if the limit is exceeded */
+  /**
+   * Evicts entries, if possible until the cache is `spareBytes` below `limitBytes`.
+   * @returns the bytes left under the limit, which is negative if the limit is exceeded
+   */
   #trim(entries: readonly Entry[], limitBytes: number, spareBytes: number): number {
     const runningBytes = sum(entries.filter(isRunning).map(({ bytes }) => bytes));
     if (runningBytes > limitBytes) return limitBytes - runningBytes;
@@ -178,16 +192,16 @@ export class SourceCacheFolder {
   }
 
   /**
-   * Evicts until `comingBytes` can be written with `reserveBytes` and the headroom left. Nothing is evicted for bytes
-   * that would not fit anyway.
+   * Evicts entries until the disk has space for `comingBytes`, `reserveBytes` and the headroom. If `comingBytes` would
+   * not fit even after all possible evictions, it evicts only for the reserve and the headroom.
    * @returns the bytes evicted that the file system does not report as free yet; XFS and Btrfs take a moment
    */
   evictForSpace(reserveBytes: number, comingBytes = 0): number {
     this.#isExhausted = false;
     const disk = this.#disk();
     if (disk === undefined || disk.freeBytes >= reserveBytes + disk.headroomBytes + comingBytes) return 0;
-    // While an eviction is settling, do not evict for the same shortfall again, unless a fast writer is nearing the
-    // reserve.
+    // If the file system has not reported the space of the last eviction yet, do not evict again for the same
+    // shortfall, unless a fast writer has used up half of the headroom.
     if (this.#settling !== undefined && disk.freeBytes >= reserveBytes + disk.headroomBytes / 2) {
       return this.#laggingBytes;
     }
@@ -218,7 +232,11 @@ export class SourceCacheFolder {
     while (this.evictForSpace(reserveBytes, comingBytes) > 0 && isShort()) await this.#settling;
   }
 
-  /** Removes everything. Running jobs go on. @returns what was there @throws the error of the file system */
+  /**
+   * Removes all entries. Running jobs continue.
+   * @returns the cache's usage before the removal
+   * @throws the error of the file system
+   */
   empty(): { objects: number; bytes: number } {
     const entries = this.#entries();
     const freeBytes = this.#disk()?.freeBytes ?? 0;
@@ -226,13 +244,16 @@ export class SourceCacheFolder {
     // change.
     if (statSync(this.path, { throwIfNoEntry: false })?.isDirectory()) accessSync(this.path, constants.W_OK);
     for (const entry of entries) if (!evict(entry)) for (const path of entry.paths) rmSync(path, { force: true });
-    // A download may have finished, and changed its name, since the listing.
+    // List and evict again, because a download may have finished and been renamed since the first listing.
     for (const entry of this.#entries()) evict(entry);
     if (entries.length > 0) this.#settle(freeBytes + freeableOf(entries));
     return usageOf(entries);
   }
 
-  /** Makes the file system report evicted space, unless it shows `expectedBytes` as free already. */
+  /**
+   * Starts waiting for the file system to report evicted space as free, and sets `#settling` meanwhile. It does nothing
+   * if `expectedBytes` are free already.
+   */
   #settle(expectedBytes: number): void {
     const laggingBytes = expectedBytes - (this.#disk()?.freeBytes ?? expectedBytes);
     if (laggingBytes <= 0) return;
@@ -260,7 +281,8 @@ export class SourceCacheFolder {
   #entries(): Entry[] {
     try {
       const now = Date.now();
-      // List only our own names, so that other files are never removed. The folder may be a link or a mount point.
+      // List only names that the cache itself creates, so that other files are never removed. There may be some,
+      // because the folder may be a link or a mount point.
       const names = new Set(readdirSync(this.path).filter((name) => /^[0-9a-f]{64}(?:$|\.|-content$)/.test(name)));
       return [...names]
         .filter((name) => !name.endsWith(SOURCE_CONTENT) || !names.has(name.slice(0, -SOURCE_CONTENT.length)))
@@ -293,7 +315,7 @@ function entryOf(paths: readonly string[], now: number): Entry | undefined {
     bytes: sum(files.map(({ stats }) => stats.size)),
     diskBytes,
     freeableBytes: files.some(({ stats }) => stats.nlink > 1) ? 0 : diskBytes,
-    // A time in the future, after the clock was set back, must not keep an entry for ever.
+    // Treat an entry with a future time as the oldest, so that setting the clock back does not keep it for ever.
     idleMs: first.stats.mtimeMs > now + 1_000 ? Number.MAX_SAFE_INTEGER : now - first.stats.mtimeMs,
     isUnfinished: first.path.endsWith(UNFINISHED_SOURCE),
   };
@@ -308,8 +330,8 @@ function isRunning(entry: Entry): boolean {
 }
 
 /**
- * Removes an entry. `fromReaders` frees the space at once, and a job that is copying the entry then downloads the
- * object.
+ * Removes an entry. With `fromReaders` it also truncates the files, which frees their space even while they are open. A
+ * job that is copying the entry then downloads the object instead.
  */
 function evict({ paths, isUnfinished }: Entry, { fromReaders = false } = {}): boolean {
   // Truncate unfinished entries, because an open file keeps its space, and its writer may be waiting for the network.
@@ -321,8 +343,8 @@ function removeFile(path: string, truncates: boolean): boolean {
   try {
     if (truncates) file = openSync(path, constants.O_WRONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
     rmSync(path, { force: true });
-    // Check for links, because a session may have pinned the file since the listing. Without a name it cannot be pinned
-    // any more.
+    // Truncate the file only if no hard link is left, because a session may have pinned it since the listing. The file
+    // is already unlinked, so no new pin can appear after this check.
     if (file !== undefined && fstatSync(file).nlink === 0) ftruncateSync(file);
     return true;
   } catch (error) {

@@ -1,6 +1,6 @@
 /**
- * Defines the sandbox of a `[[task]]`, as `up` passes it on, and the paths that it may never show. See
- * docs/reference/task-sandbox.md.
+ * Defines the sandbox of a `[[task]]`, as `up` passes it to the command executor, and the paths that must never be
+ * visible in it. See docs/reference/task-sandbox.md.
  */
 
 /**
@@ -17,7 +17,7 @@ export interface TaskSandbox {
   readonly variables: readonly string[];
   /** The host's own paths, which the sandbox hides. */
   readonly places: HostPlaces;
-  /** Files with keys and tokens, and their folders. They stay hidden inside a folder that is shown. */
+  /** Files with keys and tokens, and their folders. The sandbox hides them even inside a folder that it exposes. */
   readonly secrets: readonly string[];
 }
 
@@ -33,12 +33,17 @@ export function isWithin(path: string, folder: string): boolean {
   return path === folder || path.startsWith(folder === '/' ? folder : `${folder}/`);
 }
 
-/** Whether a path names processes or devices, of which a sandbox has its own. */
+/**
+ * Whether a path is in `/proc` or `/dev`, which a sandbox replaces with its own. Paths below `/dev/shm` do not count.
+ */
 export function isKernelPath(path: string): boolean {
   return isWithin(path, '/proc') || (isWithin(path, '/dev') && !path.startsWith('/dev/shm/'));
 }
 
-/** Why `read` or `working_dir` must not be this path; undefined if it may. Resolve the links in all paths first. */
+/**
+ * Returns why `path` is not allowed in a task's `read` or as its `working_dir`, or undefined if it is allowed. The
+ * caller must first resolve the symbolic links in all paths.
+ */
 export function grantProblem(path: string, { home, ...own }: HostPlaces): string | undefined {
   const fix = 'name only the folder that the program needs';
   if (isWithin(home, path)) return `${path} contains the home folder, which a sandbox hides; ${fix}`;

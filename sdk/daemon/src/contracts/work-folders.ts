@@ -1,4 +1,7 @@
-/** Remembers the work folder of each local run, so that a later job removes what a crash or a hung disk has left. */
+/**
+ * Records the work folder of each `reelhost run` job, so that a later job can remove a folder that a crash or a hung
+ * disk has left behind. The record of a folder is a file in `work/`, called its note.
+ */
 import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { answersSoon } from '../fs/disk-wait.js';
@@ -12,11 +15,12 @@ import { isOtherPidNamespace, pidNamespace } from '../platform/pid-namespace.js'
 import { hasProcessEnded, processMark } from '../platform/processes.js';
 
 const WORK = 'work';
-/** A temporary file that is older than this was left by a crash. */
+/** The time allowed for writing a note. An older temporary file among the notes was left by a crash. */
 const WRITE_WITHIN_MS = 60_000;
 /**
- * How long a folder is remembered whose parent is missing, because its disk may be mounted again. A folder that lay
- * directly in a mount point still has a parent after the unmount, so it is forgotten and stays on its disk.
+ * How long a note is kept if the parent of its work folder is missing, because the disk may be mounted again. If the
+ * parent is the mount point itself, it still exists after an unmount, so the note is dropped and the work folder stays
+ * on its disk.
  */
 const ABSENT_DISK_MS = 7 * 86_400_000;
 
@@ -32,7 +36,8 @@ export interface WorkFolder {
 }
 
 /**
- * Notes the folder before it is made, so that it is found after a crash. Call the returned function after removing it.
+ * Records a work folder, so that it is found after a crash. Call this before creating the folder, and call the returned
+ * function after removing the folder.
  */
 export function noteWorkFolder(stateDir: string, jobId: string, folder: string): () => void {
   makePrivateFolder(join(stateDir, WORK));
@@ -64,7 +69,7 @@ export async function sweepWorkFolders(stateDir: string): Promise<void> {
     const note = join(notes, name);
     const work = readWorkFolder(note);
     if (work !== null && mayBeInUse(work)) continue;
-    // Another executor may be writing its note at this moment.
+    // Skip a recent temporary file, because another executor may be writing its note at this moment.
     if (name.includes('.') && ageMs(note) < WRITE_WITHIN_MS) continue;
     if (work === null || basename(work.folder) !== workFolderName(name)) {
       rmSync(note, { force: true });
@@ -99,7 +104,7 @@ function dropNote(note: string, folder: string): void {
   rmSync(note, { force: true });
 }
 
-/** Null for the empty note of an earlier release, or when another process has just removed it. */
+/** Reads a note. Returns null if it is empty, as in an earlier release, or if another process has just removed it. */
 function readWorkFolder(note: string): WorkFolder | null {
   try {
     return JSON.parse(readOwnedFile(note)) as WorkFolder;

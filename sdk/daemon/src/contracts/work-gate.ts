@@ -18,7 +18,10 @@ import { recordEnd, remainingUntil, type TimedPause } from './pause-end.js';
 const GATE_FILES = [HOST_FILES.bridgeControl, HOST_FILES.guestStatus, HOST_FILES.upStatus];
 const POLL_MS = 500;
 const BUSY_MS = 250;
-/** Timers stand still while the computer sleeps, so one long timer would end a pause too late. */
+/**
+ * The longest wait between two checks of a pause that can end by itself. Timers stand still while the computer sleeps,
+ * so one long timer would end the pause too late.
+ */
 const RECHECK_MS = 10_000;
 
 /** Whether the host may work. The fields besides `isOpen` matter only while `isOpen` is false. */
@@ -59,7 +62,7 @@ export function readPause(text: string, wallMs: number): WorkGate | null {
   return { isOpen: false, code: 'owner', note, until, holdsRunning: value['now'] === true, ...leaving };
 }
 
-/** The owner wants the CPUs at once (`reelhost pause --now`): running jobs are suspended or handed back. */
+/** Whether `reelhost pause --now` is in effect, under which running jobs are suspended or handed back. */
 export function isPausedNow({ code, holdsRunning, heldBy }: WorkGate): boolean {
   return code === 'owner' && holdsRunning && heldBy === undefined;
 }
@@ -126,7 +129,7 @@ function timedPauseIn(text: string): TimedPause | null {
   return { until, requestedAt, ...(typeof untilUptimeSec === 'number' && { untilUptimeSec }) };
 }
 
-/** Calls `onChange` when the gate changes, and `onBad` once for each unreadable version of the owner's file. */
+/** Calls `onChange` when the gate changes, and `onBad` once for each invalid version of the owner's pause file. */
 export function watchGate(
   stateDir: () => string | undefined,
   onChange: (gate: WorkGate) => void,
@@ -151,10 +154,11 @@ export function watchGate(
 }
 
 /**
- * Calls `read` now and whenever the gate may have changed. Returns a function that ends this.
+ * Calls `read` now and whenever the gate may have changed. Returns a function that stops the watching.
  *
- * The files are replaced or absent, so inotify has to watch their folder. That also reports each write of the journal,
- * so an event of another file turns the watch off for {@link BUSY_MS}. Without inotify, this polls.
+ * inotify has to watch the whole state directory, because the gate's files may be absent, and each write replaces them.
+ * It then also reports every write to the journal. To limit that cost, an event for any other file turns inotify off
+ * for {@link BUSY_MS}. Without inotify, this function polls.
  */
 export function watchGateFiles(stateDir: () => string | undefined, read: (folder: string) => WorkGate): () => void {
   let watcher: FSWatcher | undefined;
@@ -204,7 +208,7 @@ function watchFolder(folder: string, onEvent: (name: string | null) => void): FS
 
 /**
  * Returns the delay until the next check, or null if only a write can change the gate. A gate opens without a write
- * when a pause expires, or when the process of the `[guest]` rules dies.
+ * when a pause expires, or when `reelhost up`, which applies the `[guest]` rules, dies.
  */
 function recheckMs({ isOpen, code, until, heldBy }: WorkGate): number | null {
   if (isOpen || (code === 'owner' && until === null && heldBy === undefined)) return null;
