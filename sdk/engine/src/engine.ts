@@ -34,8 +34,8 @@ export interface EngineOptions {
   /** The gateway's address, for example `https://gateway.example.com`. */
   readonly gateway: string;
   /**
-   * The gateway's internal token. An environment variable may be passed unchecked, because a missing token throws at
-   * once.
+   * The gateway's internal token. The type allows undefined so that you can pass an environment variable directly, but
+   * the constructor throws if the token is missing.
    */
   readonly token: string | undefined;
   /** The organisation whose own runners do the work. Default: the runners that joined without one, and the pool. */
@@ -167,19 +167,20 @@ export class Engine {
   }
 
   /**
-   * Removes the work's files from the store. A workspace that never got a session keeps an earlier run's files for the
-   * next run.
+   * Removes the work's files from the store. If a workspace run never got a session, the files of an earlier run are
+   * kept, so that the next run can still resume from them.
    */
   async #clean(log: OpLog, places: Places, journal?: Journal): Promise<void> {
     const keepsEarlier = journal !== undefined && !log.hasOpened;
-    // A log that stays behind expires with the store's other files.
+    // Ignore a failure to remove the log of ops, because the store's own expiry removes it later.
     if (!(keepsEarlier && log.isRestart)) await log.remove(this.#filesForCleanup).catch(() => undefined);
     if (!keepsEarlier) await journal?.remove(this.#filesForCleanup);
     await (keepsEarlier ? places.cleanOwn(this.#filesForCleanup) : places.clean(this.#filesForCleanup, log.isRestart));
   }
 
   /**
-   * Returns the store for running work. Unlike the store for cleanup, it waits for the gateway as long as an op does.
+   * Returns the store that the work uses while it runs. Its calls are retried during an outage: those to the gateway's
+   * store for as long as an op would be, which is much longer than for `#filesForCleanup`.
    */
   #filesFor({ timeoutSec = MAX_TIMEOUT_SEC, signal }: WorkOptions): FileStore {
     if (this.#ownFiles !== undefined) return retryingStore(this.#ownFiles, signal);
@@ -187,8 +188,8 @@ export class Engine {
   }
 
   /**
-   * The store for cleanup. A gateway that is known to be down gets one try, so that a cancel or an error is not
-   * delayed.
+   * The store through which the work's files are removed at its end. If the gateway is known to be down, each call is
+   * tried only once, so that the cleanup does not delay the report of a cancel or an error.
    */
   get #filesForCleanup(): FileStore {
     return this.#api.outage === undefined ? this.files : (this.#ownFiles ?? gatewayFiles(this.#api, this.#orgId, 0));
@@ -256,9 +257,9 @@ export class Engine {
 }
 
 /**
- * Raises the job's idle limit to its whole time limit, because an encode or a sent task may transfer files for hours
- * between two ops. If this process dies, `abandonAfterSec` frees the runner instead. The order stays unchanged if the
- * default idle limit would free the runner sooner.
+ * Raises the job's idle limit to its whole time limit, because an encode or a task on the fleet may transfer files for
+ * hours between two ops. If this process dies, the gateway still ends the job after `abandonAfterSec`. If that option
+ * is unset or exceeds the default idle limit, the idle limit is not raised.
  */
 function withoutIdleLimit(order: JobOrder): JobOrder {
   const { abandonAfterSec = Number.POSITIVE_INFINITY, timeoutSec } = order;
@@ -277,7 +278,8 @@ async function finished<S extends Session, T>(session: S, work: (session: S) => 
     await session.close();
     return result;
   } catch (error) {
-    // A gateway that has timed out already gets only one more try. If that fails, the job ends as abandoned or idle.
+    // After `GatewayAway`, try only once to end the job, because the gateway has already been retried for long enough.
+    // If that try fails, the gateway later ends the job as abandoned or idle.
     await session.fail(error, error instanceof GatewayAway ? 0 : CANCEL_WITHIN_MS);
     throw error;
   }

@@ -45,7 +45,7 @@ export class SessionLost extends EngineError {
   readonly code = 'session_lost';
 }
 
-/** You, the gateway's operator or a time limit stopped the work. `cause` is the signal's reason. */
+/** You, the gateway's operator or a time limit stopped the work. If your `signal` did, `cause` is its reason. */
 export class Cancelled extends EngineError {
   readonly code = 'cancelled';
 }
@@ -110,7 +110,10 @@ export class ResultsDiffer extends EngineError {
   }
 }
 
-/** The store has other bytes than the runner says it has sent. Nothing was delivered. */
+/**
+ * A file in the store differs from what the runner says it has uploaded, and was not delivered. Also thrown if the
+ * runner's list of files is invalid.
+ */
 export class FileDiffers extends EngineError {
   readonly code = 'file_differs';
 }

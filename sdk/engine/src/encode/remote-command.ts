@@ -1,4 +1,4 @@
-/** Rewrites an ffmpeg command with local paths for a session, and derives what its runner must have. */
+/** Replaces an ffmpeg command's local paths with names in a session, and lists the encoders and filters it needs. */
 import { readdirSync, statSync } from 'node:fs';
 import { extname, join, resolve } from 'node:path';
 import { FILE_OPTIONS, mapArguments, parseGraph } from '@reelhost/media/filtergraph';
@@ -29,7 +29,7 @@ function refuse(what: string): never {
   throw new Refused(`${what} cannot go to the fleet, which takes plain files; run this command locally`);
 }
 
-/** Gives local files plain names in a session. */
+/** Assigns each local file of a command a name in the session, such as `in0.mov` or `out0.mp4`. */
 export class SessionNames {
   /** The absolute local paths, by their names in the session. */
   readonly inputs = new Map<string, string>();
@@ -49,7 +49,10 @@ export class SessionNames {
     return nameIn(this.outputs, 'out', this.#pathOf(typed));
   }
 
-  /** Renames the subtitles, fonts, LUTs and statistics of a filtergraph. @throws Refused */
+  /**
+   * Replaces the paths in a filtergraph (subtitles, fonts, LUTs and statistics files) with their names in the session.
+   * @throws Refused
+   */
   graph(text: string): string {
     for (const name of filtersIn(text)) if (IMPLICIT_FILES.includes(name)) refuse(`the filter ${name}`);
     return mapArguments(text, (filter, { key, value }, position) => {

@@ -23,12 +23,16 @@ export interface EncodeProgress {
   /** The number of chunks, which is 1 for an encode in one piece. */
   readonly chunks: number;
   /**
-   * What ffmpeg has written so far. It is set only while the output's length is unknown, in which case `share` stays 0.
+   * The runner's progress text, which says how much ffmpeg has written. It is set only while the output's length is
+   * unknown, in which case `share` stays 0.
    */
   readonly detail?: string;
   /** The current transfer of an encode in one piece. The encode's `share` does not change during a transfer. */
   readonly transfer?: {
-    /** An input takes `upload` to the store and `stage` to the runner. An output takes `publish` and `download`. */
+    /**
+     * An input goes to the store (`upload`) and then to the runner (`stage`). An output goes to the store (`publish`)
+     * and then to its local path (`download`).
+     */
     readonly stage: (typeof TRANSFER_STAGES)[number];
     /** The transferred share of this file, from 0 to 1. It starts over if the transfer does. */
     readonly share: number;
@@ -38,13 +42,13 @@ export interface EncodeProgress {
 /** The options of `engine.encode`, all of which have defaults. */
 export interface EncodeOptions extends GroupOptions {
   /**
-   * The length of a chunk in seconds, at least 1. Default: 60 for a preset that plans over ten minutes of video,
+   * The length of a chunk in seconds, at least 1. Default: 60 for a preset whose output is a video of over ten minutes,
    * otherwise `'off'`.
    */
   readonly chunkSec?: number | 'off' | undefined;
   /**
-   * The folder that keeps finished chunks, or the keys of an unchunked output, until the output is complete, so that
-   * the same call can resume.
+   * A folder that lets an interrupted encode resume when the same call is repeated. Until the output is complete, it
+   * holds the finished chunks or, for an encode in one piece, the keys of the outputs in the store.
    */
   readonly workDir?: string;
   /**
@@ -54,7 +58,7 @@ export interface EncodeOptions extends GroupOptions {
   readonly keepChunks?: boolean;
   /** The local ffmpeg and ffprobe, which only chunks need. Default: `localTools({ cwd })`. */
   readonly tools?: LocalTools;
-  /** Redirects an output. Whatever is at the returned path is replaced. */
+  /** Receives an output's path, and returns the path to write to instead. An existing file there is replaced. */
   readonly placeOutput?: (path: string) => string;
   readonly onProgress?: (progress: EncodeProgress) => void;
   /** Receives the reason why no job of the encode can run, and undefined when that reason has gone. */

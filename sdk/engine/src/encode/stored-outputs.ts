@@ -49,7 +49,10 @@ export class StoredOutputs {
     return new StoredOutputs(resolve(cwd, workDir, `.reelhost-${name}-stored`), stamp, options);
   }
 
-  /** Writes the note in place. A note that a crash has truncated is invalid JSON, so the encode just runs again. */
+  /**
+   * Records the result and its stored objects in `workDir`. The write need not be atomic: a file that a crash has
+   * truncated is invalid JSON, so the encode just runs again.
+   */
   async note(result: EncodeResult, objects: readonly StoredObject[]): Promise<void> {
     await makeFolder(dirname(this.file));
     await writeFile(this.file, JSON.stringify({ stamp: this.stamp, result, objects }), { flush: true });

@@ -20,8 +20,8 @@ export async function withWaits<T>(
 ): Promise<T> {
   const jobs = new Set<{ runs?: boolean; wait?: Wait | undefined }>();
   /**
-   * The reason to wait according to the gateway's latest routing answer. It is known before the first upload, which may
-   * take hours.
+   * Why no runner can take the jobs, according to the gateway's latest routing answer. That answer arrives before the
+   * first upload, which may take hours, so the reason can be reported early.
    */
   let unserved: Wait | undefined;
   let reported: string | undefined;

@@ -12,7 +12,7 @@ import { requirementsOf, SessionNames } from './remote-command.js';
 import { type EncodeOptions, type EncodeRequest, type EncodeResult, TRANSFER_STAGES } from './request.js';
 import type { StoredObject, StoredOutputs } from './stored-outputs.js';
 
-/** A request that can go to the fleet. */
+/** An encode in one piece, whose local paths have been replaced with names in a session. */
 export interface WholeEncode {
   readonly names: SessionNames;
   readonly requires: Readonly<Record<string, readonly string[]>>;
@@ -21,7 +21,11 @@ export interface WholeEncode {
 
 const ENCODE = 'ffmpeg';
 
-/** Refuses what would fail or destroy a file, before anything is uploaded. @throws Refused, MediaRejected */
+/**
+ * Translates a request for a session, before anything is uploaded. Refuses a request that cannot run on the fleet, or
+ * that would overwrite an input or, without permission, another file.
+ * @throws Refused, MediaRejected
+ */
 export function prepareWhole(request: EncodeRequest, { cwd, placeOutput }: EncodeOptions): WholeEncode {
   const names = new SessionNames(cwd);
   const whole = translate(request, names);
@@ -108,8 +112,8 @@ export function progressOf(onProgress: EncodeOptions['onProgress']): (event: Ses
       if (percent !== undefined) {
         encoded = { ...encoded, share: percent / 100 };
         onProgress?.(encoded);
-        // Show the runner's text if it has no percentage. It reads the total duration from ffmpeg's log, which
-        // `-v error` silences, but still knows how much ffmpeg has written.
+        // Without a percentage, show the runner's text on how much ffmpeg has written. The runner needs the total
+        // duration from ffmpeg's log for a percentage, and `-v error` silences that log.
       } else if (detail) onProgress?.({ ...encoded, share: 0, detail });
     } else if (stage !== undefined && percent !== undefined) {
       showsTransfer = true;

@@ -6,8 +6,9 @@ import { StoreFailed } from '../errors.js';
 import { type GatewayApi, type Json, messageOf } from '../gateway/gateway-api.js';
 
 /**
- * Marks a file that can be produced again. A full store may evict a `cache` file at any time, and a `transit` file once
- * it is left unread. A store may ignore this marker.
+ * Marks a file that a full store may evict, because it can be uploaded again. A `cache` file is uploaded before it is
+ * needed, and may be evicted at any time. A `transit` file is needed now, and may be evicted only after it has not been
+ * used for a while. A store may ignore this marker.
  */
 export type Evictable = 'cache' | 'transit';
 
@@ -16,7 +17,7 @@ export type Evictable = 'cache' | 'transit';
  * bucket.
  */
 export interface FileStore {
-  /** Makes a URL for one request. Runners must reach its address. */
+  /** Returns a signed URL for one upload or download. Runners must be able to reach its address. */
   presign(order: {
     readonly method: 'GET' | 'PUT';
     readonly key: string;
@@ -34,7 +35,7 @@ const ANSWER_WITHIN_MS = 60_000;
 /** How many keys one request removes. The keys travel in the query, and proxies cut long queries. */
 const KEYS_AT_ONCE = 20;
 
-/** The gateway's own store, or the bucket it was given. The files count as those of `orgId`. */
+/** Returns a client for the gateway's file store, which may be a bucket. The files belong to `orgId`. */
 export function gatewayFiles(
   api: GatewayApi,
   orgId?: string,
@@ -75,7 +76,7 @@ export async function listAll(store: FileStore, prefix: string): Promise<string[
   }
 }
 
-/** Removes all files below a prefix but not below `except`, if the store allows it. */
+/** Removes all files below `prefix`, except those below `except`. It ignores any failure. */
 export async function removeAll(store: FileStore, prefix: string, except?: string): Promise<void> {
   await listAll(store, prefix)
     .then((keys) => store.remove(keys.filter((key) => except === undefined || !key.startsWith(except))))

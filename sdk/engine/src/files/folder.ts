@@ -21,7 +21,7 @@ export interface FolderOptions {
 /** A local path or a key of the store. */
 export type PathOrKey = string | { readonly key: string };
 
-/** What publishing needs of a session. */
+/** The operations of a session that `publishAll` uses. */
 export interface FolderSource {
   list(): Promise<readonly SessionFile[]>;
   publish(path: string, to: PathOrKey, contentType: string): Promise<Digest>;
@@ -34,7 +34,7 @@ export interface FolderSource {
 const FILES_AT_ONCE = 8;
 const MAX_FILES = 1_000_000;
 const PLAYLIST = /\.(?:m3u8|mpd)$/i;
-/** A bucket serves an object with the type of its upload. */
+/** The content type of an upload, by file extension. It matters because a bucket serves the object with that type. */
 const CONTENT_TYPES: Readonly<Record<string, string>> = {
   '.m3u8': 'application/vnd.apple.mpegurl',
   '.mpd': 'application/dash+xml',
@@ -46,7 +46,10 @@ const CONTENT_TYPES: Readonly<Record<string, string>> = {
   '.jpg': 'image/jpeg',
 };
 
-/** Reads all pages of the op `list`. The names become local paths, so they are checked. @throws FileDiffers */
+/**
+ * Reads all pages of the op `list`. Rejects a name that leads out of the folder, because names become local paths.
+ * @throws FileDiffers
+ */
 export async function listPages(ask: (after: string) => Promise<Json>): Promise<SessionFile[]> {
   const all: SessionFile[] = [];
   for (;;) {
@@ -65,8 +68,8 @@ export async function listPages(ask: (after: string) => Promise<Json>): Promise<
 }
 
 /**
- * Publishes playlists after the segments that they name. Files of two encodes may not fit together, so if the runner
- * changes, the files that have arrived are removed and publishing starts over.
+ * Publishes all files of `source` below `to`, with playlists after the segments that they name. If the runner changes
+ * meanwhile, it removes the published files and starts over, because the files of two encodes may not fit together.
  */
 export async function publishAll(source: FolderSource, to: PathOrKey): Promise<PublishedFile[]> {
   const targetOf = (path: string): PathOrKey =>

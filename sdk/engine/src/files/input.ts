@@ -1,7 +1,7 @@
 /**
  * Uploads one input for runners to fetch. The input is uploaded ahead of time, but the gateway's store may refuse or
- * evict that copy, and the input is then uploaded when a runner needs it. So work that waits for space in the store
- * never blocks any space itself, and a batch of any size completes.
+ * evict that copy, and the input is then uploaded when a runner needs it. Waiting work therefore never keeps other work
+ * from using the store's space, and a batch of any size completes.
  */
 import { ResultsDiffer, StoreFailed } from '../errors.js';
 import type { Evictable, FileStore } from './file-store.js';
@@ -30,8 +30,8 @@ export class Input {
 
   /** Ensures that the store has the input. @throws StoreFailed, ResultsDiffer if the source has changed */
   async provide(): Promise<Partial<Digest> & { readonly key: string }> {
-    // A failed listing counts as present, because a bucket's credentials may not allow listing, and buckets evict
-    // nothing.
+    // If the listing fails, assume that the input is still stored, because a bucket's credentials may not allow
+    // listing, and buckets evict nothing.
     const isGone =
       this.#storedAs === undefined || (await this.store.list(this.key).catch(() => undefined))?.length === 0;
     if (isGone) await this.#upload('transit');

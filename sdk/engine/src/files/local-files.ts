@@ -1,4 +1,4 @@
-/** Writes files and folders on this computer so that they survive a power cut. A path gets a whole file or keeps its old one. */
+/** Writes local files and folders so that they survive a power cut. A file is replaced atomically. */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, mkdir, open, readdir, rm, writeFile } from 'node:fs/promises';
@@ -16,7 +16,7 @@ export async function writeWhole(path: string, bytes: AsyncIterable<Uint8Array>)
   // Create the folder if necessary, so that hours of work do not fail at the end.
   await makeFolder(dirname(path));
   await writeAndRename(path, bytes);
-  // Flush the new name, because the caller removes the store's copy next.
+  // Flush the folder so that the rename is durable, because the caller removes the store's copy next.
   await flushFolder(dirname(path));
 }
 
@@ -28,7 +28,8 @@ async function writeAndRename(path: string, bytes: AsyncIterable<Uint8Array>): P
     await file.sync();
     await replaceFile(partial, path).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'ENOENT') throw error;
-      // Another download to this path has removed the partial file as a leftover. The open file still has the content.
+      // Another download to this path has removed the partial file as a leftover. Write a new one from the open handle,
+      // through which the content can still be read.
       return writeAndRename(path, contentOf(file));
     });
   } finally {
@@ -52,7 +53,7 @@ async function* contentOf(file: FileHandle): AsyncGenerator<Uint8Array> {
 export class Leftovers {
   readonly #folders = new Map<string, Promise<Map<string, string[]>>>();
 
-  /** Removes the partial files of `path`, as far as this user may. */
+  /** Removes the partial files of `path`, and ignores a failure such as a missing permission. */
   async remove(path: string): Promise<void> {
     const folder = resolve(dirname(path));
     const found = this.#folders.get(folder) ?? partialsIn(folder);
@@ -77,12 +78,15 @@ function partialStem(path: string): string {
   return fitStem(basename(path), '.01234567.partial');
 }
 
-/** Within `work`, `check` precedes each download and each creation of a folder. It may wait for the disk, or throw. */
+/**
+ * Runs `work`, and calls `check` before each download to a file and each `makeFolder` inside it. `check` may delay that
+ * write until the disk is available, or throw to prevent it.
+ */
 export function withFolderCheck<T>(check: () => Promise<void>, work: () => Promise<T>): Promise<T> {
   return folderCheck.run(check, work);
 }
 
-/** Creates a folder with its missing parents, and flushes their names. */
+/** Creates a folder with its missing parents, and flushes the parent of each new folder to make it durable. */
 export async function makeFolder(path: string): Promise<void> {
   await folderCheck.getStore()?.();
   const first = await mkdir(resolve(path), { recursive: true });

@@ -1,6 +1,6 @@
 /**
  * Moves an execution's files between the store and their sources and destinations, each of which is a path, a stream or
- * an object of the store. A path gets the whole new file or keeps its old one.
+ * an object of the store. A local file is replaced atomically.
  */
 
 import { createHash, randomUUID } from 'node:crypto';
@@ -81,13 +81,14 @@ export class Places {
     else if (!('key' in to)) await writeStream(to, bytes);
     else {
       for await (const _ of bytes); // Only the digest matters.
-      // Pass a check of the content, because the destination may hold an earlier object of the same size.
+      // If the move fails, `#move` checks whether the object arrived anyway. Make it compare the content too, because
+      // the destination may hold an earlier object of the same size.
       return await this.#move(key, to.key, digest.bytes, () => this.holds(to, digest));
     }
     await this.store.remove([key]).catch(ignoreLastingRefusal);
   }
 
-  /** Removes what killed downloads to a destination have left beside it. */
+  /** Removes the partial files that killed downloads have left beside `to`, if it is a local path. */
   async removeLeftovers(to: Destination): Promise<void> {
     if (typeof to === 'string') await this.#leftovers.remove(to);
   }
@@ -112,8 +113,8 @@ export class Places {
   }
 
   /**
-   * Returns a version that changes with the object's content. An unreadable object gets a random version, and the
-   * runner reports the error.
+   * Returns a string that changes with the object's content. For an unreadable object it returns a random string
+   * instead of throwing, because the runner reports the error when it fetches the object.
    */
   versionOf(key: string): Promise<string> {
     return readVersion(() => this.store.presign({ method: 'GET', key }), this.signal).catch(() => randomUUID());
@@ -136,8 +137,8 @@ export class Places {
     try {
       await this.store.move(from, to);
     } catch (error) {
-      // Check whether the object has arrived anyway. If the reply to a move was lost, the retry fails for lack of a
-      // source.
+      // Check whether the object has arrived anyway. If the reply to a successful move was lost, the retry fails
+      // because the source no longer exists.
       const [there] = await this.store.list(to);
       if (there?.key === to && there.bytes === bytes && (await hasContent())) return;
       throwIfCancelled(this.signal);
@@ -177,7 +178,7 @@ export class Places {
 
 async function fileAt(path: string): Promise<Content> {
   const { size } = await stat(path);
-  // A file that grows meanwhile is sent as it was.
+  // Read only up to the current size, so that bytes appended later are not sent.
   return { bytes: size, open: () => createReadStream(path, { start: 0, end: Math.max(0, size - 1) }) };
 }
 
@@ -198,7 +199,10 @@ export function isLastingRefusal(error: unknown): boolean {
   return hasStatus(error, 424) || (error instanceof Error && 'isLasting' in error && error.isLasting === true);
 }
 
-/** For the `catch` of a mere cleanup, whose refusal must not fail the work. The store's own expiry removes what stays. */
+/**
+ * Rethrows any error except a bucket's permanent refusal. Use it after removing an object, which need not succeed
+ * because the store's own expiry removes the object later.
+ */
 export function ignoreLastingRefusal(error: unknown): void {
   if (!isLastingRefusal(error)) throw error;
 }

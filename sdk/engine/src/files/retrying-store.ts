@@ -1,11 +1,12 @@
-/** Wraps a client's own store for running work, so that its calls survive an outage of the bucket, as transfers do. */
+/** Wraps a store that the caller has supplied, so that its calls are retried during an outage, as transfers are. */
 import { OutageBudget } from '@reelhost/daemon/internal/network-limits';
 import { sleep } from '../gateway/gateway-api.js';
 import type { FileStore } from './file-store.js';
 
 /**
- * Retries the calls that `openBucket` fails with `isAway`. The bucket does not retry that long itself, because that
- * would also delay a cancel, a cleanup and a gateway's start.
+ * Retries `list`, `move` and `remove` while they fail with `isAway`, by which a store from `openBucket` reports an
+ * outage. That store does not retry so long itself, because it would then also delay a cancel, a cleanup and a
+ * gateway's start.
  */
 export function retryingStore(store: FileStore, signal: AbortSignal | undefined): FileStore {
   const repeated = async <T>(call: () => Promise<T>): Promise<T> => {

@@ -15,19 +15,22 @@ export interface Uploader {
   readonly store: FileStore;
   readonly signal: AbortSignal | undefined;
   readonly moved: Moved;
-  /** Called at the start of an upload. Its result decides whether to wait for space in the store. */
+  /** Called at the start of an upload. Returns a function that decides whether to keep waiting if the store is full. */
   waitsForRoom(): (why: string) => boolean;
 }
 
 export class SharedInput {
-  /** The key has the form of an execution's upload, which a runner's cache identifies by its content. */
+  /**
+   * The input's key in the store. It has the same form as the key of an execution's upload, so that a runner's source
+   * cache identifies the object by its content and not by its URL.
+   */
   readonly key = `projects/${randomUUID()}/sources/shared/${randomUUID()}`;
   #storedAs: Evictable | undefined;
   #digest: Digest | undefined;
   #turn: Promise<unknown> = Promise.resolve();
   readonly #fetching = new Set<Uploader>();
 
-  /** An error of `content` ends the upload, and reaches the work as it is. */
+  /** If reading `content` fails, the upload is not retried, and the work receives the original error. */
   constructor(private readonly content: Content) {}
 
   /** The number of bytes that still have to be uploaded. */
@@ -49,8 +52,8 @@ export class SharedInput {
   /** Ensures that the store has the input. @throws StoreFailed, ResultsDiffer if the content has changed */
   provide(by: Uploader): Promise<Partial<Digest> & { readonly key: string }> {
     return this.#inTurn(by, async () => {
-      // A failed listing counts as present, because a bucket's credentials may not allow listing, and buckets evict
-      // nothing.
+      // If the listing fails, assume that the input is still stored, because a bucket's credentials may not allow
+      // listing, and buckets evict nothing.
       const isGone =
         this.#storedAs === undefined || (await by.store.list(this.key).catch(() => undefined))?.length === 0;
       if (isGone) await this.#upload('transit', by);
@@ -60,7 +63,8 @@ export class SharedInput {
   }
 
   /**
-   * Called once a runner has the input. If the store had no space to cache it, removes it once no runner is fetching.
+   * Called once a runner has the input. If the store had no space to cache the input, the stored copy is removed when
+   * the last runner has finished fetching it.
    */
   async fetched(by: Uploader): Promise<void> {
     this.#fetching.delete(by);

@@ -65,7 +65,7 @@ export class StoreTries {
       const body = await startOf(problem);
       why = `the object store failed: it answered ${status}${explainStoreAnswer(status, body, new URL(url).search)}`;
       const isProxyPage = (status === 404 || status >= FIRST_PROXY_STATUS) && !STORE_ERROR.test(body);
-      // 403 may mean that the URL is too old, and the next try has a new one.
+      // Retry a 403 too, because the signed URL may have expired, and the next try gets a new one.
       if (pauseMs === undefined || !(status === 403 || isProxyPage || isTransientStoreAnswer(status, body)))
         throw new StoreFailed(why, status);
     } else {

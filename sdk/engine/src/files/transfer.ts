@@ -1,6 +1,6 @@
 /**
- * Transfers one file between this process and the store. A broken download resumes where it stopped. A wrong file never
- * arrives whole, because its last part is held back until the digest matches.
+ * Transfers one file between this process and the store. A broken download resumes where it stopped. A download holds
+ * back its last bytes until the digest matches, so its reader never receives a complete file with wrong content.
  */
 
 import { createHash } from 'node:crypto';
@@ -120,7 +120,7 @@ export async function upload(
   }
 }
 
-/** Reads a file. @throws StoreFailed, FileDiffers, Cancelled */
+/** Downloads an object, and verifies its size and digest. @throws StoreFailed, FileDiffers, Cancelled */
 export async function* download(
   url: () => Promise<string>,
   expected: Digest,
@@ -179,7 +179,7 @@ export async function* download(
   if (held !== undefined) yield held;
 }
 
-/** Reads a small file of our own. @throws StoreFailed, Cancelled */
+/** Downloads a small object as text, without checking a digest. @throws StoreFailed, Cancelled */
 export function readSmall(url: () => Promise<string>, signal: AbortSignal | undefined): Promise<string> {
   return readWith(url, signal, textOf);
 }
@@ -194,7 +194,7 @@ export function readIfPresent(
   return readWith(url, signal, read, [403, 404]);
 }
 
-/** `read` receives a successful answer, or one with a status among `alsoRead`. */
+/** Downloads an object with retries. `read` receives a response that is successful or has a status in `alsoRead`. */
 async function readWith<Text extends string | undefined>(
   url: () => Promise<string>,
   signal: AbortSignal | undefined,
@@ -212,7 +212,7 @@ async function readWith<Text extends string | undefined>(
   }
 }
 
-/** Sends a small file of our own. @throws StoreFailed, Cancelled */
+/** Uploads a small object from memory. @throws StoreFailed, Cancelled */
 export function writeSmall(
   url: () => Promise<string>,
   content: Uint8Array,

@@ -18,7 +18,10 @@ export interface Answer {
 }
 
 interface Reply extends Answer {
-  /** False for the page of a proxy. A gateway sends a JSON object, which names a failure in `error`. */
+  /**
+   * Whether the reply comes from the gateway itself, and not from a proxy. The gateway's replies are recognised by
+   * their JSON object, which has an `error` field after a failure.
+   */
   readonly isOwn: boolean;
 }
 
@@ -29,11 +32,9 @@ export interface RetryOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/**
- * Keeps a record of a gateway's answers that outlives this process. It is notified of successful and failed requests.
- */
+/** Is notified of successful and failed requests, and stores across restarts whether the gateway has ever answered. */
 export interface Contact {
-  /** The gateway has answered at this address, so a failure is an outage. */
+  /** Whether the gateway has answered at this address before. If so, a failure means an outage, not a wrong address. */
   readonly isKnown: boolean;
   answered(): void;
   failed(why: string): void;
@@ -51,7 +52,10 @@ const FIRST_ANSWER_WITHIN_MS = 30_000;
 const SILENCE_MS = 10_000;
 /** The requests that a healthy gateway may answer late. */
 const MAY_TAKE_LONG = /^\/sessions\/|^\/files\/move|\?wait=/;
-/** The result of an op has at most 4 MiB. A list of all runners of a large fleet may have more. */
+/**
+ * The size limit of a response. It is far above the 4 MiB of an op's result, because a large fleet's list of runners
+ * may be bigger.
+ */
 const MAX_ANSWER_BYTES = 64 * 1024 ** 2;
 /** The statuses with which a proxy or gateway reports that it is unavailable, or has stalled. */
 const AWAY = new Set([408, 500, 502, 503, 504]);
@@ -88,7 +92,10 @@ export class GatewayApi {
     this.#contact = contact;
   }
 
-  /** Resolves with any answer that another try would not change. @throws GatewayAway, NotDeployed, Refused, Cancelled */
+  /**
+   * Sends a request, and retries it while the gateway is unavailable. The returned answer may have an error status.
+   * @throws GatewayAway, NotDeployed, Refused, Cancelled
+   */
   async call(method: string, path: string, body: Json | undefined, retryOptions: RetryOptions): Promise<Answer> {
     const soon = Date.now() + FIRST_ANSWER_WITHIN_MS;
     let last = 'it does not answer';

@@ -9,7 +9,7 @@ import { type Answer, type GatewayApi, type Json, messageOf, type RetryOptions }
 /** Whose computers do the work: an organisation's own ones, or the gateway's pool. */
 export type Target = 'OrgRunner' | 'CloudPool';
 
-/** What to ask the gateway for. */
+/** The parameters of a request to create a job. */
 export interface JobOrder {
   readonly jobType: 'video.compile' | 'video.analyze.extract' | 'remotion.workspace-session';
   readonly executionId: string;
@@ -41,7 +41,7 @@ export class JobLost extends Error {
   override readonly name = 'JobLost';
 }
 
-/** The gateway has ended the job because this program was silent. */
+/** The gateway has ended the job because it received no request or keepalive for it for too long. */
 export class JobAbandoned extends JobLost {}
 
 /** The job was handed back, because the owner of its host wants the host for other use. */
@@ -120,7 +120,7 @@ export async function cancelJob(api: GatewayApi, jobId: string, retryOptions: Re
   await api.call('DELETE', `/jobs/${jobId}`, undefined, retryOptions).catch(() => undefined);
 }
 
-/** Ends a job as failed. A gateway without that route cancels it. */
+/** Ends a job as failed. If the gateway rejects that request or lacks the route, the job is cancelled instead. */
 export async function failJob(
   api: GatewayApi,
   jobId: string,

@@ -17,7 +17,7 @@ export class Keepalive {
     return [...this.#groups.values()].reduce((sum, { ids }) => sum + ids.size, 0);
   }
 
-  /** Renews a job until the returned function is called. It does not keep the process alive. */
+  /** Sends keepalives for a job until the returned function is called. The timer does not keep this process running. */
   hold(jobId: string, abandonAfterSec: number): () => void {
     const everyMs = Math.min(MAX_INTERVAL_MS, (abandonAfterSec * 1_000) / CALLS_PER_PERIOD);
     const group = this.#groups.get(everyMs) ?? {

@@ -1,4 +1,4 @@
-/** Limits how much of a batch is uploaded before it has a runner. The rest waits here, in order. */
+/** Limits how many pieces of work upload their inputs before they have a runner. The others wait here, in order. */
 import { throwIfCancelled } from './gateway-api.js';
 
 /**
@@ -20,7 +20,7 @@ interface Line {
   readonly waiting: Set<Ticket>;
 }
 
-/** Work with other requirements has a queue of its own, so that an unmet requirement blocks nothing else. */
+/** Keeps one upload queue for each set of requirements, so that work which no runner can take blocks no other work. */
 export class Lookahead {
   readonly #lines = new Map<string, Line>();
 

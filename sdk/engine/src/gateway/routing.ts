@@ -7,7 +7,10 @@ const REASONS = ['busy', 'unavailable', 'avoided', 'unmet', 'no_runner'] as cons
 
 /** The gateway's answer on whether one target, an organisation's own runners or the pool, can take a job. */
 export interface Prospect {
-  /** `busy`: matching runners take work. `unavailable`: they are paused, draining or quarantined. */
+  /**
+   * `busy`: matching runners accept work, though they may have no free slot. `unavailable`: they are paused, draining
+   * or quarantined.
+   */
   readonly reason: (typeof REASONS)[number];
   readonly message: string;
   /** What the closest runner lacks, such as `encoders: libx265`. */
@@ -15,7 +18,10 @@ export interface Prospect {
   /** How many runners could take the job now. */
   readonly runners: number;
   readonly freeSlots: number;
-  /** How many runners have a free slot and report which tasks can start. It is absent at gateways before 0.7.0. */
+  /**
+   * How many runners have a free slot and report that they could start the job's task now. It is absent at gateways
+   * before 0.7.0.
+   */
   readonly readyRunners?: number;
 }
 
@@ -23,7 +29,7 @@ export interface Route extends Prospect {
   readonly target: Target;
   /** The names of requirements that this gateway ignores. */
   readonly unchecked: readonly string[];
-  /** False for a gateway that knows only the specification: it cannot keep a job off a runner. */
+  /** Whether the gateway supports `avoidRunners`. False for one that implements only ReelBolt's specification. */
   readonly canSteer: boolean;
 }
 
@@ -70,7 +76,10 @@ export async function findRoute(
   return gain > 0 ? other : own;
 }
 
-/** The runners of the order's target that offer its job type. Each replica lists only its own, so this is a hint. */
+/**
+ * Lists the runners of the order's target that offer its job type. The list may be incomplete, because each replica of
+ * a gateway lists only the runners that are connected to it.
+ */
 export async function runnersOf(api: GatewayApi, { orgId, jobType, target }: JobOrder): Promise<ListedRunner[]> {
   const path = `/runners?org=${encodeURIComponent(orgId)}&caps=${jobType}`;
   const answer = await api.call('GET', path, undefined, { until: 0 }).catch(() => undefined);

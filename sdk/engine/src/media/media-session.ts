@@ -181,7 +181,7 @@ export class MediaSession extends TransferSession {
   }
 
   async #ffmpeg(step: Step, writesFiles: boolean): Promise<string> {
-    // A failed run may leave files too, so it is repeated like the others.
+    // Record a failed run for replay too, because it may have left files that later steps use.
     const result = await this.run(writesFiles ? this.#replayed(step) : step);
     const log = String(result['stderrTail'] ?? '');
     if (result['exitCode'] !== 0) throw new ProgramFailed(step.label, Number(result['exitCode']), log);
@@ -198,7 +198,7 @@ export class MediaSession extends TransferSession {
  */
 function isSame(op: string, before: Json, after: Json): boolean {
   if (op === 'stage') return before['sha256'] === after['sha256'];
-  // Versions of ffmpeg report the same failure with different exit codes.
+  // Compare only success or failure, because versions of ffmpeg use different exit codes for the same failure.
   if ((before['exitCode'] === 0) !== (after['exitCode'] === 0)) return false;
   return op !== 'ffprobe' || before['exitCode'] !== 0 || sameMedia(readProbe(before), readProbe(after));
 }

@@ -1,4 +1,7 @@
-/** Runs a preset on a runner: probe, plan, encode, verify. `@reelhost/media` decides, and the runner sees plain ops. */
+/**
+ * Runs a preset on a runner: probe, plan, encode, verify. `@reelhost/media` plans and verifies in this process, so the
+ * runner receives only ordinary `ffprobe` and `ffmpeg` ops.
+ */
 import {
   type Ffprobe,
   inputFault,
@@ -81,7 +84,8 @@ async function encodeAndVerify(runner: PresetRunner, order: PresetOrder): Promis
   const media = await probeMedia(input, ffprobe, order.inputName);
   const probe = await probeCopiedAudio(input, media, preset, { ffprobe, ffmpeg });
   const planFor = (version: string = probeVersion): Plan => {
-    // The remote protocol does not list a runner's encoders and filters.
+    // Pass empty lists, which mean that everything counts as present, because the remote protocol does not list a
+    // runner's encoders and filters.
     const capabilities = { version, encoders: [], filters: [] };
     const whole = planPreset({ preset, probe, capabilities, input, output, allowDamaged });
     const { argv, ...rest } = maxDurationSec === undefined ? whole : shortened(whole, maxDurationSec);
@@ -103,8 +107,8 @@ async function encodeAndVerify(runner: PresetRunner, order: PresetOrder): Promis
 }
 
 function shortened({ argv, expected, ...rest }: Plan, limitSec: number): Plan {
-  // `limitSec` may fall into a long gap between frames, so an output that only ends earlier gets a notice instead of an
-  // error.
+  // Clear `isFirm`, so that an output which ends before `limitSec` gets a notice instead of an error. The limit may
+  // fall into a long gap between two frames.
   const cut = <Part extends { durationSec: number; isFirm: boolean }>(part: Part): Part =>
     part.durationSec > limitSec ? { ...part, durationSec: limitSec, isFirm: false } : part;
   return {

@@ -4,7 +4,7 @@
 import { OpFailed } from '../errors.js';
 import type { Json } from '../gateway/gateway-api.js';
 
-/** One stream, with ffprobe's own names and values. Numbers in texts are as ffprobe prints them. */
+/** One stream, with ffprobe's own names and values. Numbers that ffprobe prints as strings stay strings. */
 export interface ProbeStream {
   readonly codec_type?: 'video' | 'audio' | 'subtitle' | 'data' | 'attachment';
   readonly codec_name?: string;
@@ -48,7 +48,7 @@ function isObject(value: unknown): boolean {
 }
 
 const FACTS = ['codec_type', 'codec_name', 'width', 'height', 'pix_fmt', 'r_frame_rate', 'sample_rate', 'channels'];
-/** Encoders of another version may round a duration differently. */
+/** The tolerance for comparing durations, because encoders of different versions may round them differently. */
 const SAME_DURATION_SEC = 0.1;
 
 /** Compares two probe results, ignoring sizes, bit rates and encoder names, which may differ between runners. */

@@ -5,7 +5,10 @@ import { USER_AGENT } from '../user-agent.js';
 
 export { withCa } from '@reelhost/daemon/internal/http-client';
 
-/** The servers that have answered this process. A gateway is usually its own store. */
+/**
+ * The servers that have answered this process. A transfer treats a connection error at one of them as an outage. The
+ * gateway's answers count too, because it usually serves the store as well.
+ */
 export const knownStores = new KnownStores();
 
 /** `fetch`, for a body that is text or a stream. Inside `withCa` and through a proxy it follows no redirect. */

@@ -1,9 +1,9 @@
 /**
- * Defines the stored form of a run's log: a head, and a series of numbered records that follow it. A record holds
- * either the whole log, or only what was added, so the bytes grow linearly with the ops.
+ * Defines the stored form of a log of ops: a first object, the head, and a series of numbered records that follow it. A
+ * record holds either the whole log, or only what was added, so the bytes grow linearly with the ops.
  *
- * The head of reelhost 0.6.0 is a bare log without a series. That release treats any other head as absent, and starts
- * over.
+ * reelhost 0.6.0 stores the log itself as the head, without a series. That release treats any other head as absent, and
+ * starts over.
  */
 import type { RunLog } from '../core/restart-state.js';
 import { hashOf } from './hash.js';
@@ -19,8 +19,8 @@ export interface Head {
 type Addition = Pick<RunLog, 'opIds' | 'firstCalls'>;
 
 /**
- * `after` is the hash of the previous object's text. It reveals a killed run's upload that has arrived late and
- * replaced a record of the next run.
+ * One update of a log. `after` is the hash of the text of the previous record, or of the head. It lets a reader detect
+ * that a killed run's upload has arrived late and overwritten a record of the next run.
  */
 export type LogRecord = { readonly after: string } & ({ readonly log: RunLog } | { readonly add: Addition });
 

@@ -12,7 +12,7 @@ import { type FileStore, listAll } from '../files/file-store.js';
 import { readIfPresent, readSmall, writeSmall } from '../files/transfer.js';
 import { DamagedLog, type Head, parseHead, recordOf, withRecord } from './log-records.js';
 
-/** The stored log, up to its last object that is known to be there. */
+/** The state of the stored log: its head, and the `count` records after it that were read or written successfully. */
 interface Series {
   readonly head: Head;
   readonly count: number;
@@ -54,8 +54,8 @@ export class LogStore {
   }
 
   /**
-   * Reads the log. Returns undefined if the store has no usable log, or refuses access to it. For a new job, a store
-   * that cannot list its keys is read only if `isNeeded`.
+   * Reads the log. Returns undefined if the store has no usable log, or refuses access to it. For a new job, it first
+   * checks that the store lists the log. If the store cannot list, it tries the download only if `isNeeded`.
    * @throws at an outage, or if the store lists the log but cannot sign a URL for it
    */
   async read(isNewJob: boolean, isNeeded: boolean): Promise<RunLog | undefined> {
@@ -80,12 +80,15 @@ export class LogStore {
     this.#mayHoldLog = true;
   }
 
-  /** Leaves whatever the store holds alone, until the next write. */
+  /** Assumes that the store holds no log of this run, so that `remove` does nothing until the next write. */
   disown(): void {
     this.#mayHoldLog = false;
   }
 
-  /** Stores a log after all earlier ones. @throws StoreFailed, Cancelled, GatewayAway, and errors of the caller's store */
+  /**
+   * Stores the log's new state, once all earlier writes have ended.
+   * @throws StoreFailed, Cancelled, GatewayAway, and errors of the caller's store
+   */
   write(log: RunLog): Promise<void> {
     const written = this.#lastWrite.then(() => {
       const series = this.#series;
@@ -123,8 +126,9 @@ export class LogStore {
   }
 
   /**
-   * Rereads a missing record. A briefly failing store answers as it does for an absent record, and the log would then
-   * seem to lack its last ops.
+   * Retries a record that seems to be missing, because a briefly failing store gives the same answer as for an absent
+   * record, and the log would then seem to lack its last ops. Each try first reads the head to check that the store
+   * works.
    */
   async #readAgain(key: string): Promise<string | undefined> {
     for (let tries = 1; tries < ABSENT_AFTER_TRIES; tries += 1) {
@@ -143,7 +147,8 @@ export class LogStore {
     try {
       return await readIfPresent(() => this.store.presign({ method: 'GET', key }), this.signal);
     } catch (error) {
-      // The caller's own store may refuse to sign for an absent object.
+      // Treat the record as absent if the store does not list it, because the caller's own store may refuse to sign a
+      // URL for an absent object.
       if (isInterruption(error) || (await this.#isListed(key)) !== false) throw error;
       return undefined;
     }
@@ -152,7 +157,7 @@ export class LogStore {
   async #writeHead(log: RunLog): Promise<void> {
     const head: Head = { version: 2, series: randomUUID(), writtenAtMs: this.now(), log };
     const text = JSON.stringify(head);
-    // An upload that fails may still have replaced the head.
+    // Forget the old series before the upload, because even an upload that fails may have replaced the head.
     this.#series = undefined;
     await this.#put(this.#headKey, text);
     this.#series = { head, count: 0, lastText: text, log };
