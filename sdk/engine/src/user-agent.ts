@@ -6,7 +6,7 @@ export const USER_AGENT: string = `reelhost/${ownVersion() ?? 'unknown'}`;
 /** Reads this package's version. Returns undefined if a user has bundled this library, so that its manifest is gone. */
 function ownVersion(): string | undefined {
   try {
-    // Our bundles are one folder below their manifest, so this file must be too.
+    // This file must stay one folder below package.json, as our bundles are, so that this path works for both.
     const text = readFileSync(new URL('../package.json', import.meta.url), 'utf8');
     const { name, version } = JSON.parse(text) as { readonly name: string; readonly version: string };
     return name.startsWith('@reelhost/') ? version : undefined;

@@ -13,16 +13,20 @@ export interface WorkOptions {
    */
   readonly executionId?: string;
   /**
-   * What this program does when it is restarted with its `executionId`. If it will `repeat` its calls, it gets their
-   * results while its input is the same, and no other file. If it will `continue` where it died, it gets the files, and
-   * every call runs. Default: its first call decides; see "Restarts" in the reference.
+   * How this program resumes when it is restarted with the same `executionId`. With `repeat` it runs from its start,
+   * and gets the earlier results of its calls while their input is the same, but no other file of the earlier run. With
+   * `continue` it skips what it has done and gets the earlier run's files, and every call that it makes runs. Default:
+   * guessed from its first call; see "Restarts" in docs/reference/engine-client.md.
    */
   readonly onRestart?: 'repeat' | 'continue';
-  /** Names a part of the execution. */
+  /** Distinguishes pieces of work that share an `executionId`. Each has its own job and log of ops. Default `main`. */
   readonly stepId?: string;
   /** The folder in the store for the files of this work. Default: the execution id. */
   readonly projectId?: string;
-  /** Restricts the work to an organisation's own runners, or to the gateway's pool. Default: see `orgId`. */
+  /**
+   * Restricts the work to an organisation's own runners, or to the gateway's pool. Default: the organisation's runners
+   * if the client has an `orgId`, and otherwise either.
+   */
   readonly target?: Target;
   /** Stops the work at once, on the runner too. */
   readonly signal?: AbortSignal;
@@ -41,7 +45,7 @@ export interface WorkOptions {
   readonly abandonAfterSec?: number;
   /** How long the session may live. Default and maximum: four hours. */
   readonly timeoutSec?: number;
-  /** The largest file that may come back. Default 4 GiB. */
+  /** The maximum size of one output file. Default 4 GiB. */
   readonly maxOutputBytes?: number;
   /**
    * What a runner must have: the lists `encoders`, `hardwareEncoders`, `filters`, `ops` and `labels`, and `ffmpegVersion`

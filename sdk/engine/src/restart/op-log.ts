@@ -1,6 +1,7 @@
 /**
- * Gives each op its id, a hash of the op and of all before it in the job. Work with an `executionId` also writes the
- * ids to the store, each before its op is sent. core/restart.ts makes every decision; this file is its driver.
+ * Gives each op its id, which is a hash of that op and of all earlier ops in the job. If the work has an `executionId`,
+ * each id is written to the log in the store before its op is sent. This file is the driver of core/restart.ts, which
+ * makes every decision.
  */
 import { randomUUID } from 'node:crypto';
 import { type Answer, decide, type LogWrite, type RestartInput } from '../core/restart.js';
@@ -19,7 +20,9 @@ import type { FileStore } from '../files/file-store.js';
 import { hashOf } from './hash.js';
 import { isRefusal, type LogStore } from './log-store.js';
 
-/** The program does not repeat its earlier run, so it cannot use that run's session. */
+/**
+ * Thrown when a restarted program's op differs from the logged one, so that it cannot use the earlier run's session.
+ */
 export class Diverged extends Error {}
 
 export interface Resumable {
@@ -45,13 +48,14 @@ export class OpLog {
     return repeats(this.#state);
   }
 
-  /** Whether the session has seen ops that this run has not reached. */
+  /** Whether the session's log lists ops of an earlier run that this run has not repeated yet. */
   get isAhead(): boolean {
     return isSessionAhead(this.#state);
   }
 
   /**
-   * The id of the earlier job whose logged outcome the latest step got. Undefined if the step went to the current job.
+   * If the latest step was answered from the log instead of being sent, the id of the earlier job in which it ran.
+   * Otherwise undefined.
    */
   get inheritedFrom(): string | undefined {
     return this.#state.inheritedFrom;
@@ -67,12 +71,18 @@ export class OpLog {
     return this.#state.hasOpened;
   }
 
-  /** Notes a call of the program, before it has a job. */
+  /**
+   * Records a call of the program, even before the work has a job. A restarted program's first call is compared with
+   * the recorded ones, to guess whether it repeats the earlier run or continues it.
+   */
   called(op: string, path: string | undefined): void {
     this.#apply({ type: 'called', op, name: hashOf([op, path]) });
   }
 
-  /** Starts or reads the log of a job. @returns false for an existing job that this run must not use */
+  /**
+   * Starts the log of a new job, or takes over the log of a job that an earlier run ordered.
+   * @returns false if this run must not use that earlier job
+   */
   async claim(jobId: string, isNew: boolean): Promise<boolean> {
     const { mode, work } = this.#state;
     const earlier = mode === 'undecided' ? await this.resumable?.store.read(isNew, work.hasJournal) : undefined;
@@ -93,7 +103,7 @@ export class OpLog {
     return this.#state.ahead.inherited.length > 0 ? undefined : restorationOf(this.#state);
   }
 
-  /** Notes that the journal held files of an earlier run, which this run must not see. */
+  /** Notes that an earlier run's files were removed from the workspace's journal, so that the program can be warned. */
   journalDropped(): void {
     this.#apply({ type: 'journalDropped' });
   }
@@ -103,12 +113,16 @@ export class OpLog {
     await this.#applyAndWrite({ type: 'sessionRestored' });
   }
 
-  /** From now on no later run uses this session. */
+  /** Records that the session is closing, so that no later run resumes it. */
   async markClosing(): Promise<void> {
     await this.#applyAndWrite({ type: 'closeBegun' });
   }
 
-  /** The id of the next op, which may then be sent, or the outcome that it had in an earlier job. @throws Diverged */
+  /**
+   * Returns the id with which to send the next op. If that op has already finished in an earlier job, it returns the
+   * logged outcome instead, and the op must not be sent.
+   * @throws Diverged
+   */
   async next(digest: string): Promise<string | Outcome> {
     const answer = await this.#applyAndWrite({
       type: 'stepAsked',
@@ -128,7 +142,10 @@ export class OpLog {
     this.#apply({ type: 'stepFinished', outcome: structuredClone(outcome), bytes });
   }
 
-  /** Notes a lost job. `isEviction` means that the gateway took the job from this run, which was silent but alive. */
+  /**
+   * Notes a lost job. `isEviction` means that the gateway ended the job to free its runner for other work, because this
+   * process had not renewed the job in time.
+   */
   lost(why: string, isEviction: boolean): void {
     this.#apply({ type: 'jobLost', why, isEviction });
   }

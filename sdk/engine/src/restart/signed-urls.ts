@@ -8,7 +8,7 @@ import type { Places } from '../files/places.js';
 const BUCKET_SIGNATURE = /^x-(?:amz|goog)-(?:date|expires|credential|security-token|signature)$/i;
 const STORE_SIGNATURE = /^(?:expires|sig)$/;
 
-/** An op's arguments as they are compared with those of an earlier run. */
+/** Returns an op's arguments in the form in which they are compared with those of an earlier run. */
 export async function withoutSignatures(places: Places, value: unknown, name = ''): Promise<unknown> {
   if (typeof value === 'string' && (name === 'url' || name === 'putUrl') && URL.canParse(value))
     return await identityOf(places, value, name === 'url');

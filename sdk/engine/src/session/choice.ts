@@ -5,7 +5,7 @@ import type { JobOrder } from '../gateway/job.js';
 import { expectsRunners, findRoute } from '../gateway/routing.js';
 import type { SessionContext } from './context.js';
 
-/** How long work on a failing runner waits for other runners that are expected to reconnect. */
+/** How long work that has failed on its runner waits for other runners that are expected to reconnect. */
 const EXPECT_WITHIN_MS = 300_000;
 const EXPECT_EVERY_MS = 2_000;
 

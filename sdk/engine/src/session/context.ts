@@ -25,7 +25,7 @@ export type SessionEvent =
   | {
       readonly type: 'progress';
       readonly label: string;
-      /** What the runner does. `upload` before an op and `download` after it are done by this computer. */
+      /** The op's current phase on the runner, or this client's `upload` before the op or `download` after it. */
       readonly stage: string;
       /** 0 to 100, if the runner can tell. */
       readonly percent: number | undefined;
@@ -44,7 +44,10 @@ export type SessionEvent =
 /** What every session needs. */
 export interface SessionContext {
   readonly api: GatewayApi;
-  /** The job to order. If `mayMove` is true, the job may go to the other target. */
+  /**
+   * The gateway job to order. If `mayMove` is true, it may be ordered at either target: the pool or the organisation's
+   * own runners.
+   */
   readonly order: JobOrder;
   readonly mayMove: boolean;
   readonly purpose: string;
@@ -54,7 +57,9 @@ export interface SessionContext {
   readonly stalledAfterMs: number;
   readonly keepalive: Keepalive;
   readonly lookahead: Lookahead;
-  /** Prints a process warning, once for a whole batch. */
+  /**
+   * Emits a process warning. The engine client drops repeats for ten minutes, so that a batch does not flood stderr.
+   */
   readonly warn: (text: string) => void;
   readonly signal: AbortSignal | undefined;
   readonly onEvent: ((event: SessionEvent) => void) | undefined;

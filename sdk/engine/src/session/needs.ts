@@ -3,13 +3,16 @@ import { failureReason } from '@reelhost/media';
 import type { PlaceEvent } from '../core/next-place.js';
 import type { Json } from '../gateway/gateway-api.js';
 
-/** Entries for a list in `requires`. */
+/** Capabilities that the next runner must have: `names` are added to the list `list` in the work's `requires`. */
 export interface Need {
   readonly list: 'encoders' | 'hardwareEncoders' | 'filters' | 'ops';
   readonly names: readonly string[];
 }
 
-/** The encoders of a command that a build or a host may lack. Other names are built in, or name a codec. */
+/**
+ * Returns the GPU encoders and the `lib…` encoders in an ffmpeg command, because a runner may lack them. Any other name
+ * is a built-in encoder or just a codec.
+ */
 export function encodersOf(argv: readonly string[]): { onGpu: string[]; libraries: string[] } {
   const outputs = argv.slice(argv.lastIndexOf('-i') + 1);
   const codecs = outputs.filter((_word, at) => /^-(?:c|[vas]?codec)(?::|$)/.test(outputs[at - 1] ?? ''));
@@ -20,8 +23,8 @@ export function encodersOf(argv: readonly string[]): { onGpu: string[]; librarie
 }
 
 /**
- * Infers from the gateway's `answer` what the runner lacks. A wrong guess costs one move, because the work never moves
- * twice for the same need.
+ * Infers from an op's `answer` which capability its runner lacks, if any. A wrong guess moves the work to another
+ * runner needlessly, but only once, because the work never moves twice for the same need.
  */
 export function needOf(op: string, { argv }: Json, answer: Json): Need | undefined {
   const { code } = (answer['error'] ?? {}) as Json;
@@ -37,7 +40,8 @@ export function needOf(op: string, { argv }: Json, answer: Json): Need | undefin
   if (what === undefined && code === undefined) return undefined;
   if (onGpu.length > 0) return { list: 'hardwareEncoders', names: onGpu };
   if (what === 'Unknown encoder') return { list: 'encoders', names: [name] };
-  // ffmpeg rejects the private options of a missing library before it looks for the encoder.
+  // Treat an unrecognised option as a missing `lib…` encoder, because ffmpeg rejects such an encoder's options before
+  // it notices that the encoder is missing.
   return what !== undefined && libraries.length > 0 ? { list: 'encoders', names: libraries } : undefined;
 }
 

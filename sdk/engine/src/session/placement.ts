@@ -1,6 +1,7 @@
 /**
- * Manages where one piece of work runs. It holds one job of the gateway at a time, and orders the next one as
- * core/next-place.ts decides. If the work cannot move, the error goes to the caller, whose session stays usable.
+ * Manages which runner one piece of work runs on. It holds one gateway job at a time, and orders the next one as
+ * core/next-place.ts decides. If an op fails and the work cannot move to another runner, the caller gets the error, and
+ * its session stays usable.
  */
 import {
   type Choice,
@@ -34,7 +35,7 @@ import type { SessionContext } from './context.js';
 import { type Need, withNeed } from './needs.js';
 import { QueueWait } from './queue.js';
 
-/** The gateway keeps a job a little longer than its time limit. */
+/** How long past a job's time limit calls about it are retried, because the gateway keeps the job a little longer. */
 const AFTER_THE_END_MS = 60_000;
 /** How long to wait for a cancelled job to end, which is longer than a gateway waits for the runner's confirmation. */
 const CANCELLED_WITHIN_SEC = 30;
@@ -152,7 +153,10 @@ export class Placement {
     });
   }
 
-  /** Gives up a job that has ended, or whose session is useless. @throws SessionLost if that has happened too often */
+  /**
+   * Gives up a job that has ended or whose session is unusable, so that the next op orders a new job.
+   * @throws SessionLost if the work has lost too many runners
+   */
   async lose(why: string, cause?: Error): Promise<void> {
     const isEviction = cause instanceof JobAbandoned && this.#order.abandonAfterSec === undefined;
     const isBlameless = cause instanceof JobHandedBack || isEviction;
@@ -202,7 +206,7 @@ export class Placement {
     return 'moved';
   }
 
-  /** Leaves a runner that lacks something, if another has it. */
+  /** Moves the work to a runner that has the missing capability `need`, if there is one. Returns whether it moved. */
   async moveFor(need: Need, op: string): Promise<boolean> {
     const requires = withNeed(this.#order.requires, need);
     if (requires === undefined) return false;
@@ -315,7 +319,7 @@ export class Placement {
     if (jobId !== undefined) await readJob(this.#context.api, jobId, retryOptions, CANCELLED_WITHIN_SEC);
   }
 
-  /** Lets the next work of the batch upload. */
+  /** Leaves the `Lookahead` queue, so that the next piece of work in it may start its upload. */
   leaveLine(): void {
     this.#ticket?.leave();
     this.#ticket = undefined;

@@ -8,7 +8,7 @@ import type { SessionContext } from './context.js';
 
 const FIRST_POLL_MS = 100;
 const LAST_POLL_MS = 1_000;
-/** A job that starts sooner is not reported as waiting. */
+/** How long a job waits before the client first asks the gateway why it has not started, and reports the wait. */
 const FIRST_ROUTE_MS = 700;
 const ROUTE_EVERY_MS = 10_000;
 /**
@@ -16,12 +16,15 @@ const ROUTE_EVERY_MS = 10_000;
  * the other target (the pool or the organisation's own runners), where the job must then be ordered again.
  */
 const UNOFFERED_EVERY_MS = 2_000;
-/** Each job polls for itself, and the wait can last all night, so the jobs of a large batch poll less often. */
+/**
+ * Raises `UNOFFERED_EVERY_MS` to this much per job of the client, up to `ROUTE_EVERY_MS`. Each job polls separately and
+ * may wait all night, so a large batch would otherwise flood the gateway.
+ */
 const UNOFFERED_MS_PER_JOB = 250;
 /** If a running job has no session after this long, its execution is assumed to have another open session. */
 const SESSION_WITHIN_MS = 15_000;
 
-/** One wait for a runner. It can span several jobs. */
+/** One wait for a runner. It spans several gateway jobs if the job is ordered again while it is queued. */
 export class QueueWait {
   readonly limitMs: number;
   #since = Date.now();
@@ -29,7 +32,7 @@ export class QueueWait {
   constructor(
     private readonly context: SessionContext,
     private readonly onWaiting: (route: Route) => void,
-    /** Returns an order that avoids fewer runners, if it is time for one. */
+    /** Returns an order that avoids fewer runners, or undefined if the job should keep waiting with its current one. */
     private readonly reconsider: (route: Route, unreachableMs: number) => Promise<JobOrder | undefined>,
   ) {
     this.limitMs = context.startWithinMs ?? context.stalledAfterMs;
@@ -40,7 +43,9 @@ export class QueueWait {
   }
 
   /**
-   * @returns the running job, or an order with better prospects
+   * Polls a job until it runs, or until the work would have better chances with another target or fewer avoided
+   * runners.
+   * @returns the running job, or the order with which the caller should replace the queued job
    * @throws NoRunner, JobLost, Cancelled, Refused
    */
   async start(jobId: string, order: JobOrder): Promise<OpenJob | JobOrder> {

@@ -1,12 +1,12 @@
 /**
  * Runs the ops of one session in sequence, as the protocol requires, on whichever runner has the session.
  *
- * If the runner is lost, the session starts over on another one. It orders a new job with a new key, `restore`
- * recreates the lost state, and the interrupted op runs again. The caller only sees a delay.
+ * If the runner is lost, the session starts over on another one. It orders a new job with a new idempotency key,
+ * `restore` recreates the lost state, and the interrupted op runs again. The caller only sees a delay.
  *
- * A program that is restarted with the same execution gets the results of its finished ops from the runner's memory.
- * From its first op that differs (core/restart.ts), it goes on in a new session, as after a loss. A program that
- * continues instead of repeating its calls keeps its files.
+ * A program that is restarted with the same `executionId` and repeats its calls gets the results that the runner has
+ * kept. At the first op that differs from the earlier run's (core/restart.ts), it moves to a new session, as if the
+ * runner were lost. A program that continues instead of repeating its calls keeps the earlier session's files.
  */
 import { randomUUID } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
@@ -23,7 +23,7 @@ import { needOf, opFailureOf } from './needs.js';
 import { type OpRequest, PROGRESS_MS, RETRY_MS, requestOp } from './op-request.js';
 import { Placement } from './placement.js';
 
-/** One op. `args` is called for each try, because URLs are made when they are needed. */
+/** One op to run. `args` is called for each try, so that each try gets newly signed URLs. */
 export interface Step {
   readonly op: string;
   /** A name for people to read, such as `encode the trailer`. */
@@ -44,9 +44,9 @@ export interface Step {
    * try.
    */
   readonly identity?: (args: Json) => unknown;
-  /** What a rebuilt session runs in place of this step. */
+  /** The step that is run instead of this one when the program's calls are replayed in a new session. */
   readonly replay?: Step;
-  /** The program did not ask for this op, so its next run need not repeat it. */
+  /** Keeps the op out of the log of ops, because the program did not ask for it and a restart need not repeat it. */
   readonly isUnlogged?: boolean;
 }
 
@@ -55,7 +55,7 @@ const END_WITHIN_MS = 30_000;
 /** How long failed work tries to end its job. */
 export const CANCEL_WITHIN_MS = 10_000;
 
-/** The work has left its runner. */
+/** Thrown when the work has left its runner, so that `perform` runs the op again on the next one. */
 class Relocated extends Error {}
 
 /** The base class of sessions, which runs ops in sequence and recovers from the loss of a runner. */
@@ -88,7 +88,7 @@ export abstract class Session {
     return this.inCallOrder(this.inTurn(async () => this.perform(await prepared)));
   }
 
-  /** Gives `work` the session after all earlier ops. */
+  /** Runs `work` after all earlier ops. Later ops wait until it has finished. */
   protected inTurn<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#last.then(work);
     this.#last = result.catch(() => undefined);
@@ -96,8 +96,8 @@ export abstract class Session {
   }
 
   /**
-   * In resumable work, calls return in the order in which they were made. Branches that run side by side then send their
-   * ops in the same order in every run, however long each transfer takes.
+   * In resumable work, delays the result of `call` until all earlier calls have returned. A program's concurrent
+   * branches then send their ops in the same order in every run, however long each transfer takes.
    */
   protected inCallOrder<T>(call: Promise<T>): Promise<T> {
     if (!this.log.isResumable) return call;
@@ -124,14 +124,15 @@ export abstract class Session {
       await readJob(api, open.jobId, { until: Date.now() + END_WITHIN_MS, signal }, END_WITHIN_MS / 1_000);
       this.placement.forget();
     } catch (error) {
-      // The results are delivered, so a runner that cannot clean up does not fail the work.
+      // Ignore a failed `close` op and just cancel the job, because the work's results have already been delivered.
       if (!(error instanceof JobLost || error instanceof OpFailed || error instanceof GatewayAway)) throw error;
       await this.cancel(0);
     }
   }
 
   /**
-   * Stops whatever runs. If the gateway is unavailable for longer than `withinMs`, the job ends as abandoned or idle.
+   * Cancels the gateway job, with any op that is running. If the gateway stays unavailable for `withinMs`, this gives
+   * up, and the gateway later ends the job as abandoned or idle.
    */
   async cancel(withinMs: number): Promise<void> {
     this.placement.leaveLine();
@@ -235,7 +236,7 @@ export abstract class Session {
       await this.log.markRestored();
     } catch (error) {
       if (error instanceof JobLost || error instanceof Relocated || error instanceof Diverged) throw error;
-      // The next op must not meet a session that is half restored.
+      // End the job, so that the next op does not run in a session that is only partly restored.
       await this.placement.end(
         { until: error instanceof GatewayAway ? 0 : Date.now() + CANCEL_WITHIN_MS },
         this.#failureOf(error),
@@ -264,7 +265,11 @@ export abstract class Session {
     }
   }
 
-  /** A task that cannot start on its runner gives up the request as soon as another runner is free. @throws Relocated */
+  /**
+   * Sends an op and waits for its answer. If the op is an offered task that cannot start on its runner, the work moves
+   * as soon as another runner is free.
+   * @throws Relocated
+   */
   async #request(open: OpenJob, request: OpRequest): Promise<Json> {
     const { retryOptions } = this.placement;
     if (request.op !== this.#context.task?.op) return await requestOp(this.#context, open, request, retryOptions);
@@ -283,7 +288,10 @@ export abstract class Session {
     }
   }
 
-  /** Whether the same runner should try again. @throws JobLost, Relocated */
+  /**
+   * Handles an op's failure, if it has one, and returns whether to retry the op on the same runner.
+   * @throws JobLost, or Relocated if the work has moved to another runner
+   */
   async #mayRetry({ op, label }: Step, answer: Json, tries: number): Promise<boolean> {
     const failure = opFailureOf(op, answer, tries, op === this.#context.task?.op);
     if (failure === undefined) return false;

@@ -18,8 +18,8 @@ export class TaskJob {
   takeTurn: () => Promise<void> = async () => undefined;
 
   /**
-   * @param blockedEnding the suffix of the detail in a runner's progress while the task cannot start there
-   * @param failedOn the runners on which the job failed before this process knew it
+   * @param blockedEnding the suffix of `detail` in a runner's progress that shows that the task cannot start there
+   * @param failedOn the runners on which the job failed before this process took it over
    */
   constructor(
     readonly op: string,
@@ -35,9 +35,9 @@ export class TaskJob {
   }
 
   /**
-   * Notes that the attempt was stopped from outside. The next attempt gets a new execution id, because this session may
-   * stay open for a while, and an execution can have only one.
-   * @param timedOutOn the runner on which its time ran out
+   * Notes that the attempt was stopped, for example by a cancel or a timeout. The next attempt gets a new execution id,
+   * because this attempt's session may stay open for a while, and an execution can have only one open session.
+   * @param timedOutOn the runner on which the attempt timed out, if it did; the next attempt prefers other runners
    */
   stopped(timedOutOn: string | undefined): void {
     this.executionId = randomUUID();

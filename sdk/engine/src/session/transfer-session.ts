@@ -1,4 +1,4 @@
-/** Implements what both kinds of sessions share: staging and publishing files through the store. */
+/** Implements what media and workspace sessions share: staging and publishing files through the store. */
 import { randomUUID } from 'node:crypto';
 import { basename } from 'node:path';
 import { FileDiffers, OpFailed, ResultsDiffer } from '../errors.js';
@@ -44,7 +44,7 @@ interface Uploaded {
   readonly result: Json;
   /** The session's `changeCount` right after the op. */
   readonly changeCount: number;
-  /** The object is gone, but the destination has its content. */
+  /** Set if the uploaded object is gone from the store, but the destination already has its content. */
   readonly isDelivered?: true;
 }
 
@@ -53,7 +53,7 @@ const ANY_CONTENT = 'application/octet-stream';
 const MAX_STAGED_BYTES = 2 ** 40;
 const MAX_INLINE_BYTES = 4 * 1024 ** 2;
 
-/** A session with files. */
+/** A session that stages and publishes files through the store. */
 export abstract class TransferSession extends Session {
   protected readonly places: Places;
   protected readonly maxSec: number;
@@ -74,7 +74,7 @@ export abstract class TransferSession extends Session {
   /**
    * Sends a file of the session to `to`. It arrives once and whole, even if the runner is lost meanwhile. With `isLast`
    * the session closes before the download, so that the runner need not wait for it. `onStored` runs before the
-   * download, once the object would outlast this process.
+   * download, once the file is in the store under a key from which a later process could still fetch it.
    * @throws OpFailed output_too_large, publish_failed, FileDiffers, StoreFailed
    */
   async publish(
@@ -90,7 +90,7 @@ export abstract class TransferSession extends Session {
     return { op: 'publish', label, path, args: { path, maxBytes: this.#maxOutputBytes, contentType } };
   }
 
-  /** Runs an op that ends with a PUT, and delivers the object. */
+  /** Runs an op in which the runner uploads a file to the store, and then delivers that file to `to`. */
   protected sent(upload: Upload, to: Destination, delivery: Delivery = {}): Promise<Digest> {
     const sent = this.#send(upload, to, delivery);
     // Do not enforce call order for a stream or with `onStored`, because the reader or the callback may wait for later
@@ -108,8 +108,8 @@ export abstract class TransferSession extends Session {
     const number = this.#published;
     const first = await this.inTurn(async () => {
       const uploaded = await this.#upload(upload, number);
-      // The earlier run may have removed the object after delivering it. Check that before another call changes the
-      // session.
+      // A repeated op may return an object that the earlier run has already delivered and removed. Check for that now,
+      // because the file may have to be uploaded again, and a later call could change it in the session.
       if (!this.log.isRepeating || !(await this.places.isMissing(uploaded.key))) return uploaded;
       const isDelivered = delivery.onStored === undefined && (await this.places.holds(to, digestOf(uploaded.result)));
       return isDelivered ? { ...uploaded, isDelivered } : await this.#uploadAgain(upload, uploaded);
@@ -124,11 +124,14 @@ export abstract class TransferSession extends Session {
     } catch (error) {
       if (!isMissingObject(error) || (typeof to !== 'string' && !('key' in to) && to.destroyed)) throw error;
     }
-    // A full store has evicted the object.
+    // The object is missing because a full store has evicted it, so have the runner upload the file again.
     return await this.#deliver(await this.inTurn(() => this.#uploadAgain(upload, first)), upload.label, to, delivery);
   }
 
-  /** Runs an upload op. Without a `number` the op is not one of the program's, and gets a random key. */
+  /**
+   * Runs an op in which the runner uploads a file to the store. `number` counts the program's uploads and names the
+   * object. An upload without one is the client's own repetition, so it gets a random key and is not logged.
+   */
   async #upload({ op, label, timeoutSec, args }: Upload, number?: number): Promise<Uploaded> {
     const { store } = this.places;
     let key = '';
@@ -149,9 +152,10 @@ export abstract class TransferSession extends Session {
   }
 
   /**
-   * Uploads a file again after its object has gone. Later ops, of this run or an earlier one, may have replaced the
-   * file.
-   * @throws ResultsDiffer
+   * Has the runner upload a file again because its object is gone from the store. The copy is used only if its digest
+   * is the same, because later ops of this run or an earlier one may have replaced the file. Otherwise the original op
+   * runs again.
+   * @throws ResultsDiffer if the file differs or is gone, and this run has changed the session since the first upload
    */
   async #uploadAgain(upload: Upload, first: Uploaded): Promise<Uploaded> {
     const { op, path, label } = upload;
@@ -181,11 +185,12 @@ export abstract class TransferSession extends Session {
     let key = staged;
     try {
       const digest = digestOf(result);
-      // A bucket cannot limit an upload, so the limit is checked again before a byte is read.
+      // Check `maxOutputBytes` here too, before the download, because a bucket cannot limit the size of an upload.
       if (digest.bytes > this.#maxOutputBytes) {
         throw new FileDiffers(`the runner has sent ${digest.bytes} bytes, more than maxOutputBytes`);
       }
-      // Move the object first, because a gateway may clear a job's staging folder when the job ends.
+      // Move the object out of `runner-staging/` first, because a gateway may remove a job's objects there when the job
+      // ends.
       if (isLast || onStored !== undefined) key = await this.places.keep(key, digest.bytes);
       await onStored?.({ key, ...digest });
       if (isLast) await this.close();

@@ -3,8 +3,8 @@
  * journal" in the specification). Each change has an entry `{seq}.json`, and each written file has its content in
  * `{seq}.bin`. The number has a fixed width, so a listing is in the order of the changes.
  *
- * The entries of earlier runs apply only to a program that continues. Any other program makes its changes again, and
- * may make different ones.
+ * The entries of earlier runs are used only for a restarted program that continues its earlier run. One that runs from
+ * its start makes its changes again, and may make different ones.
  */
 import { posix } from 'node:path';
 import { buffer } from 'node:stream/consumers';
@@ -19,7 +19,7 @@ export interface Entry {
   readonly kind: 'write' | 'delete';
   readonly sha256?: string;
   readonly bytes?: number;
-  /** Where the content is. A staged file stays where it was uploaded. */
+  /** The key of the content in the store. For a staged file it is the key of the upload, which is not copied. */
   readonly blobKey?: string;
   readonly recordedAt: string;
 }
@@ -100,7 +100,7 @@ export class Journal {
     return fold([...(this.#earlier ?? []), ...this.#entries]);
   }
 
-  /** The workspace as this run found it. */
+  /** Returns the net effect of the adopted entries of earlier runs, without this run's changes. */
   foldEarlier(): Folded {
     return fold(this.#earlier ?? []);
   }
@@ -129,7 +129,8 @@ export class Journal {
   }
 
   /**
-   * Numbers this run's entries after the earlier run's, because a `hydrate` of that run may still be reading its files.
+   * Returns the first number after the entries of earlier runs. Their files must not be overwritten, because a
+   * `hydrate` op of such a run may still be downloading them.
    */
   async #firstFreeSequence(): Promise<number> {
     const last = (await this.#listEarlier()).at(-1);
@@ -147,7 +148,10 @@ export class Journal {
   }
 }
 
-/** A delete removes a path and everything beneath it. The last write of a path wins. */
+/**
+ * Computes the net effect of the entries. A delete removes a path and everything beneath it, and the last write of a
+ * path wins.
+ */
 export function fold(entries: readonly Pick<Entry, 'path' | 'kind' | 'sha256' | 'blobKey'>[]): Folded {
   const written = new Map<string, Written>();
   const deleted = new Set<string>();

@@ -1,10 +1,11 @@
 /**
  * Manages a Remotion project on a runner, for an agent that writes, builds and renders. Everything that is written or
  * staged goes into a journal. If the runner is lost, another one restores the workspace from the journal, and the
- * interrupted op runs again. The journal lacks what commands have made, so they must be run again.
+ * interrupted op runs again. The journal lacks the files that commands have made, so the caller must run those commands
+ * again.
  *
- * A restarted program that departs from its earlier run gets a new workspace, in which its commands are repeated too.
- * So does a program whose session was evicted while it was silent.
+ * In two cases the client repeats the commands itself, in a new workspace: if a restarted program's calls differ from
+ * its earlier run's, and if the gateway gave the runner to other work because the program did not renew its job.
  */
 
 import { extname } from 'node:path';
@@ -57,7 +58,7 @@ const FORMATS = new Set([
 /** A session of the type `remotion.workspace-session`. */
 export class WorkspaceSession extends TransferSession {
   readonly #journal: Journal;
-  /** The changes that a rebuilt workspace repeats. */
+  /** The steps that changed the workspace, with their results. `restore` repeats them if `isRebuilt` is set. */
   readonly #repeated: { readonly step: Step; readonly result: Json }[] = [];
 
   constructor(context: SessionContext, log: OpLog, places: Places, journal: Journal) {
@@ -138,8 +139,8 @@ export class WorkspaceSession extends TransferSession {
   ): Promise<Digest> {
     const { args = [], label = `render ${compositionId}`, timeoutSec } = options;
     const { outputName = `${compositionId}${formatOf(to)}` } = options;
-    // Remotion encodes `.mov` as ProRes, which refuses `--crf`. For compatibility, such a destination gets H.264 by
-    // default.
+    // Default to H.264 for a `.mov` destination, so that callers that pass `--crf` keep working. Remotion would choose
+    // ProRes, which refuses that flag.
     const isMov = options.outputName === undefined && outputName.endsWith('.mov');
     const codec = isMov && !args.some((flag) => /^--(?:codec|prores-profile)\b/.test(flag)) ? ['--codec=h264'] : [];
     const request = { compositionId, args: [...args, ...codec], outputName };

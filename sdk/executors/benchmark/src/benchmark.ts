@@ -1,4 +1,7 @@
-/** Runs the iterations of a job. Once one has started, a failure is returned as a result, so that no output is lost. */
+/**
+ * Runs the iterations of a benchmark job. Once the first has started, a failure is returned in the result instead of
+ * being thrown, so that the output so far is not lost.
+ */
 
 import { statusOf } from '@reelhost/containers/engine';
 import type { ContainerPlan } from '@reelhost/containers/hardening';

@@ -1,7 +1,7 @@
 /**
- * Finds and monitors a container engine that can run benchmarks. It checks the engine's own report, removes the
- * containers of dead executors, runs a trial container, and only then reports the host as ready. These steps are
- * repeated when a job fails because of the engine.
+ * Finds and monitors a container engine that can run benchmarks. It checks the features that the engine reports,
+ * removes the containers of dead executors, runs a trial container, and only then reports the host as ready. These
+ * steps are repeated when a job fails because of the engine.
  */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';

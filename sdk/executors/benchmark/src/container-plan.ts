@@ -31,7 +31,8 @@ export function containerPlan(
     processes: options['max-processes'],
     cores: job.cpu,
     ...(job.network && { network: 'bridge' }),
-    // Allow one byte more than the disk limit, so that a file that hits this size limit also fails the disk check.
+    // Limit a file to one byte more than the disk limit, so that a file that is cut off at that size also exceeds the
+    // disk limit, and the job fails with `disk_full`.
     dedicated: { ...host.extras, cpus: host.cpus.slice(0, job.cpu), env: job.env, maxFileBytes: job.diskBytes + 1 },
   };
 }

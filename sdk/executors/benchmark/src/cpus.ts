@@ -16,8 +16,9 @@ export function parseCpuList(text: string): number[] {
 }
 
 /**
- * The engine's CPUs in the order of use: one thread of each physical core before any second one, and the highest
- * number first, because CPU 0 serves the most interrupts. Numbers have gaps when SMT is off.
+ * Returns the container engine's CPUs in order of preference. One thread of each physical core comes before any second
+ * thread, and higher numbers come first, because CPU 0 serves the most interrupts. The numbers are read from sysfs
+ * where possible, because they have gaps when SMT is off.
  */
 export function preferredCpus(
   { containerMode, cores }: Pick<FoundEngine, 'containerMode' | 'cores'>,

@@ -1,6 +1,7 @@
 /**
- * Runs one iteration in a new container, checks its disk use, reads its files and removes it. It returns only when the
- * container is gone, however long that takes, because the broker then gives the host to other work.
+ * Runs one iteration of a benchmark in a new container, checks its disk use, reads its output files and removes the
+ * container. It waits for that removal however long it takes, because the broker gives the host to other work as soon
+ * as the job ends.
  */
 import { isUtf8 } from 'node:buffer';
 import { posix } from 'node:path';
@@ -41,8 +42,8 @@ export interface IterationPlan {
   readonly container: ContainerPlan;
   readonly workingDir: string;
   /**
-   * The seconds that remain of the total time for all iterations. Separately, the job's own timeout counts from the
-   * start of this iteration's container.
+   * The seconds that remain of the time for all iterations together (`job.timeoutSec` plus `job.graceSec`). This
+   * iteration is also limited to `job.timeoutSec`, counted from the start of its container.
    */
   readonly timeoutSec: number;
   /** The maximum size of this iteration's JSON in the result. */

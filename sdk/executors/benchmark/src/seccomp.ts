@@ -1,7 +1,7 @@
 /**
- * Builds the seccomp profile of a benchmark. It extends the engine's own profile with only
- * `personality(ADDR_NO_RANDOMIZE)` and the calls that the owner has allowed. Iai and Gungraun switch ASLR off, which
- * the default profiles of Docker and Podman refuse.
+ * Builds the seccomp profile of a benchmark. It extends the container engine's own profile with only
+ * `personality(ADDR_NO_RANDOMIZE)` and the calls that the owner has allowed. The benchmark harnesses Iai and Gungraun
+ * switch ASLR off with that call, which the default profiles of Docker and Podman refuse.
  */
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -22,13 +22,16 @@ interface Profile {
 const ADDR_NO_RANDOMIZE = 0x0040000;
 const ALLOW = 'SCMP_ACT_ALLOW';
 const DOCKER_DEFAULT = keepSource(() => readFileSync(new URL('../seccomp/default.json', import.meta.url)));
-/** System calls that our copy of Docker's profile allows, keyed by the first major version that always allows them. */
+/**
+ * System calls in our copy of Docker's profile, keyed by the first major version of Docker that always allows them.
+ * They are removed for an older engine, so that our profile allows no more than that engine's own.
+ */
 const ALLOWED_SINCE = {
   25: 'cachestat fchmodat2 futex_requeue futex_wait futex_wake map_shadow_stack',
 };
 /**
- * The allowed socket families: Unix, IPv4, IPv6, netlink and packet. Our copy of Docker's profile allows all but vsock,
- * whereas later versions of Docker refuse more, such as AF_ALG.
+ * The allowed socket families: Unix, IPv4, IPv6, netlink and packet. They replace the rule in our copy of Docker's
+ * profile, which allows all but vsock, because later versions of Docker refuse more, such as AF_ALG.
  */
 const SOCKET_FAMILIES = [1, 2, 10, 16, 17];
 

@@ -1,9 +1,9 @@
 /**
- * Offers the benchmark tasks while there is a usable engine, and reports an executor fault otherwise.
+ * Offers the benchmark tasks while there is a usable container engine, and reports an executor fault otherwise.
  *
- * The SDK must never abandon a benchmark, because the broker would then free the host while the container still runs,
- * or dispatch the job again. Its grace periods are therefore effectively endless, and on shutdown this file stops the
- * benchmark and reports it as failed.
+ * The SDK must never stop waiting for a benchmark's handler, because the broker would then free the host while the
+ * container still runs, or dispatch the job again. The SDK's grace periods are therefore set to be effectively endless,
+ * and on shutdown this file itself stops the benchmark and reports it as failed.
  */
 import { once } from 'node:events';
 import { refused } from '@reelhost/containers/engine';
@@ -23,7 +23,8 @@ import type { Finding } from './trial.js';
 /** How long a benchmark may go on after SIGTERM. `reelhost up` passes its `stop_sec`. */
 const STOP_GRACE_MS = Number(process.env['REELHOST_STOP_GRACE_MS'] || 5_000);
 /**
- * A practically endless grace period of twelve days. It is half the longest possible timer, because the SDK adds to it.
+ * A practically endless grace period of twelve days. It is only half the maximum delay of `setTimeout`, because the SDK
+ * adds time to it.
  */
 const ENDLESS_MS = 2 ** 30;
 
@@ -132,7 +133,8 @@ function handlerOf(
     try {
       const result = await work(args, context);
       settled(result.failure);
-      // Check the engine again if a program never started, because Docker reports some runtime failures that way.
+      // Check the container engine again if a program never started, because Docker reports some failures of its own
+      // runtime as a program that cannot be started.
       const neverRan = result.iterations.some(({ exitCode, durationMs }) => exitCode !== 0 && durationMs === 0);
       if (neverRan || result.failure?.code === 'container_unavailable') await recheck();
       return result as unknown as JsonObject;

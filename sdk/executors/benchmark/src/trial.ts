@@ -1,8 +1,10 @@
 /**
- * Runs a container with a job's settings before any job is offered. An engine's own report is not enough: rootless
- * Podman says the same with and without the cpuset controller, and without it refuses every pinned container.
+ * Tests the container engine by running a trial container with a job's settings, before the executor offers its tasks.
+ * The features that an engine reports are not enough: rootless Podman reports the same ones without the cpuset
+ * controller, but then refuses every container that is pinned to CPUs.
  *
- * A benchmark can do without an init and without our seccomp profile. An engine that lacks one gets a warning.
+ * If the engine has no init or cannot use our seccomp profile, benchmarks run without it, with a warning. The missing
+ * profile is an error only if the owner has allowed extra system calls.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -114,7 +116,8 @@ async function problemOf(host: TrialHost, plan: ContainerPlan, signal: AbortSign
     const command = { argv: plan.argv, timeoutSec: TRIAL_SEC, signal, onStdout: keep, onStderr: keep };
     const { exitCode } = await runAndKeep(host, name, plan, command);
     if (exitCode === 0) return undefined;
-    // Prefer the engine's error, because Docker gives a runtime's "no such file" the exit code of a missing program.
+    // Prefer the engine's error message to the exit code. If Docker's runtime itself fails with "no such file", the
+    // exit code is 127, which wrongly suggests that the program is missing.
     const { State } = await engine.call(() => engine.docker.getContainer(name).inspect(), { signal });
     return State.Error || `exit code ${exitCode}: ${output.trim()}`;
   } catch (error) {

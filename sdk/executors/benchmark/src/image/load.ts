@@ -1,7 +1,10 @@
 /**
- * Streams an image from its registry into the engine, in the format of `docker save`. The engine does not pull it: in a
- * VM it cannot reach this host's loopback, it would follow any redirect, and plain http or a private CA needs root's
- * configuration. The archive's manifest comes last, so nothing is loaded unless every digest was right.
+ * Streams an image from its registry into the container engine, in the format of `docker save`. The archive's manifest
+ * comes last, so nothing is loaded unless every digest was right.
+ *
+ * The engine's own pull is not used, because an engine in a VM cannot reach this host's loopback address, and any
+ * engine would follow redirects to hosts that the owner has not allowed. Root would also have to configure it for plain
+ * HTTP or a private CA.
  */
 import { PassThrough, type Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';

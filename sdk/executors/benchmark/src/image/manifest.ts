@@ -19,8 +19,8 @@ const manifestOrIndex = z.union([
 ]);
 const words = z.array(z.string()).nullish();
 /**
- * The only settings of an image that are passed to the container engine. The image's volumes would escape the disk
- * limit, and its labels could imitate those of reelhost.
+ * The only settings of an image that are passed to the container engine. Volumes are left out because the disk limit
+ * would not cover them, and labels because they could imitate those of reelhost.
  */
 const runConfig = z.object({
   Entrypoint: words,

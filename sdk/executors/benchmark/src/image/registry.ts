@@ -1,6 +1,6 @@
 /**
- * Downloads content by digest from the registries that the owner allows. The token goes to the job's registry only. No
- * error quotes a response, because a registry may echo the token.
+ * Downloads content by digest from the registries that the owner allows. A job's pull token is sent only to the job's
+ * registry, not to other hosts that it redirects to. No error quotes a response, because a registry may echo the token.
  */
 
 import { createHash } from 'node:crypto';
@@ -40,7 +40,8 @@ export class Registries {
   readonly #transport: Transport;
 
   constructor(allowed: readonly URL[], ca: string | undefined) {
-    // Treat all loopback names alike, because a server on 127.0.0.1 calls its registry `localhost` by default.
+    // Allowing one loopback name allows them all, because a Bencher server on 127.0.0.1 gives `localhost` as its
+    // registry's address by default.
     this.#origins = allowed.flatMap(({ origin, hostname }) =>
       LOOPBACK_NAMES.includes(hostname) ? LOOPBACK_NAMES.map((name) => origin.replace(hostname, name)) : origin,
     );

@@ -1,4 +1,7 @@
-/** Builds the trial's image, whose only program exits with 0. It needs no registry, compiler or C library. */
+/**
+ * Builds the image of the trial container, which tests the container engine. Its only program exits with 0, and
+ * building it needs no registry, compiler or C library.
+ */
 import { createHash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import tar from 'tar-stream';

@@ -2,15 +2,15 @@
 import { join } from 'node:path';
 import type { TaskContext } from '@reelhost/sdk';
 
-/** @param home the name of the run's folder in the session */
+/** @param home the name of the `task-ID` folder that this run of an offered task has in the session */
 export function copyFolderIn(sessionDir: string, home: string): string {
   return join(sessionDir, home, 'in');
 }
 
 /**
- * Returns the folder with an offered job's input copies if the job starts inside that folder; the job may then change
- * the copies. Only a job that the broker marks as a step of a session's op qualifies, so choosing the working directory
- * is not enough.
+ * Returns the folder of an offered job's input copies if the job's working directory is inside it. The job may then
+ * change the copies. The broker must also have marked the job as a step of a session's op, so that no other job gains
+ * this right just by choosing its working directory.
  */
 export function copyFolderOf({ cwd, stepRules, terms }: TaskContext): string | undefined {
   const sessions = `${terms.sessionsDir}/`;

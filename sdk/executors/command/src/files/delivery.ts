@@ -54,8 +54,8 @@ export class Delivery {
   }
 
   /**
-   * The parent of the staging folders. Its name comes from the task and `out`, and not from the job's id, because a
-   * step has a new job id after a crash.
+   * The parent of the staging folders. Its name comes from the task and `out`, so that a later job finds and removes
+   * what a crash has left. The job's id would not do, because a step has a new job id after a crash.
    */
   get #hidden(): string {
     const digest = createHash('sha256').update(`${this.job.task}/${this.#name}`).digest('hex');
@@ -91,7 +91,7 @@ export class Delivery {
     await this.discard();
     if ((await entryAt(this.#hidden))?.isSymbolicLink())
       throw new TaskError('output_blocked', `the outputs cannot wait in ${this.#hidden}: it is a link`);
-    // Create the folder synchronously, so that another job with the same `out` cannot remove its parent meanwhile.
+    // Create the folder synchronously, so that another job's `discard` cannot remove the new, empty parent meanwhile.
     mkdirSync(this.#partial, { recursive: true, mode: 0o700 });
     return this.#partial;
   }
@@ -131,7 +131,8 @@ export class Delivery {
    */
   async commit(places: Places = { from: this.#partial, to: this.#folder }): Promise<string[]> {
     const done = await inTurn(this.#folder, () => this.#moveAll(places));
-    // Flush the parent folders too, because another job may have created one without flushing it yet.
+    // Flush every folder from the output folder down to each output, because another job may have created one of them
+    // without flushing it yet.
     for (const inner of new Set(done.flatMap(({ name }) => foldersAbove(name)))) await flushFolder(places.to + inner);
     const replaced = [
       ...done.flatMap(({ name, backup }) => (backup === undefined ? [] : `${name.slice(1)} (backup: ${backup})`)),
