@@ -1,7 +1,8 @@
 import { ownVersion } from './process/own-version.js';
 
 /**
- * The header for every request that leaves a process. Firewalls such as Cloudflare's challenge a request without it.
+ * The `User-Agent` header for every outgoing HTTP request. Firewalls such as Cloudflare's answer a request that lacks
+ * it with a bot challenge.
  */
 export const USER_AGENT: Readonly<Record<'user-agent', string>> = {
   'user-agent': `reelhost/${ownVersion(import.meta.url)}`,

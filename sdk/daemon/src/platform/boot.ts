@@ -4,7 +4,10 @@
  */
 import { readFileSync } from 'node:fs';
 
-/** Returns null without /proc. On such systems a process's fingerprint is a date. */
+/**
+ * Returns the id of the current boot, or null without /proc. Systems without /proc need no boot id, because there a
+ * process's start time is a full date.
+ */
 export function bootId(): string | null {
   try {
     return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();

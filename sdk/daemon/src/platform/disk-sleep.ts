@@ -6,12 +6,15 @@ import { readlinkSync } from 'node:fs';
 import { basename } from 'node:path';
 import { readProcFile } from './proc-file.js';
 
-/** `id` names a thread, or the main thread of a process. False if its state cannot be read. */
+/** Whether the thread `id` is in state D. A pid names its process's main thread. False if the state cannot be read. */
 export function isInDiskSleep(id: number): boolean {
   return stateOf(id) === 'D';
 }
 
-/** An idle thread sleeps too, so this shows a wait for a disk only if the thread has nothing else to wait for. */
+/**
+ * Whether the thread `id` is in state D or S. An idle thread is in state S too, so true means a wait for a disk only if
+ * the thread has nothing else to wait for.
+ */
 export function isInAnySleep(id: number): boolean {
   const state = stateOf(id);
   return state === 'D' || state === 'S';

@@ -32,20 +32,22 @@ type Stats = StatsFs & { frsize?: number };
 
 const BTRFS = 0x9123_683e;
 const XFS = 0x5846_5342;
-/** The type of FUSE, which virtiofs has too. */
+/** The `statfs` type of FUSE file systems, including virtiofs. */
 const FUSE = 0x6573_5546;
 
-/** Btrfs commits by itself after this time. */
+/** How long to wait for `sync` on Btrfs. After this time Btrfs starts a commit by itself. */
 const COMMIT_TIMEOUT_MS = 30_000;
 /**
- * How long to wait for XFS, which frees blocks in a background task that `statfs` starts. No call waits for that task.
+ * How long to wait for XFS to free the blocks of removed files. The delay is fixed, because `statfs` starts that work
+ * in the background, and no system call waits for its end.
  */
 const XFS_FREE_MS = 250;
 const STAT_TIMEOUT_MS = 5_000;
 const STAT_UNIT = ['-f', '-c', '%S', '--'];
 
 /**
- * These caches are keyed by device number. They exist because finding a value costs a process or several file reads.
+ * Caches of FUSE block sizes and of the sysfs folders with Btrfs's counters, by device number. Finding either value
+ * costs a process or several file reads.
  */
 const fuseUnits = new Map<number, number>();
 const btrfsCounters = new Map<number, string | undefined>();
@@ -85,8 +87,8 @@ function typeOf({ type }: StatsFs): number {
 }
 
 /**
- * Returns a tool's output, or '' after a failure. It uses a signal, because the option `timeout` would wait for a
- * process that hangs in the kernel.
+ * Returns a tool's output, or '' after a failure. The time limit is an `AbortSignal`, because with the option `timeout`
+ * Node would keep waiting for a process that hangs in the kernel.
  */
 async function runTool(program: string, args: string[], timeoutMs: number): Promise<string> {
   try {
@@ -98,7 +100,8 @@ async function runTool(program: string, args: string[], timeoutMs: number): Prom
 }
 
 /**
- * Whether `statfs` may hide the real unit. For example, virtiofs has a `bsize` of 1 MiB, but counts blocks of 4 KiB.
+ * Whether `stats` may lack the size of the blocks that it counts, because it has no `frsize` and comes from FUSE. For
+ * example, virtiofs has a `bsize` of 1 MiB, but counts blocks of 4 KiB.
  */
 function hidesUnit(stats: Stats): boolean {
   return !stats.frsize && typeOf(stats) === FUSE;
@@ -139,7 +142,7 @@ function btrfsUnwrittenBytes(path: string): number {
     // in the opposite order counts no data twice.
     return read('bytes_reserved') + read('bytes_may_use');
   } catch {
-    // The device number may belong to another file system by now.
+    // Forget the cached folder, because the device number may belong to another file system by now.
     btrfsCounters.delete(dev);
     return 0;
   }

@@ -47,7 +47,7 @@ function foundByPs(name: string, prefix: string, among?: readonly number[]): Pro
   const withoutEnvironment = commandLines(candidates.map(([pid]) => pid));
   return candidates.flatMap(([pid, line]) => {
     const words = withoutEnvironment.get(pid);
-    // The process has ended or started another program meanwhile, or ps has failed.
+    // Skip the process if it has ended or started another program since the first ps call, or if ps has failed.
     if (words === undefined || !line.startsWith(words)) return [];
     const value = valueIn(line.slice(words.length), ' ', name, prefix);
     return value === undefined ? [] : { pid, value };

@@ -1,6 +1,6 @@
 /**
- * Runs a shell script of ours on paths that a user has named. On a mount that never answers, a call in this process
- * would block the event loop, or one of Node's four threads for good. A child process blocks only its caller.
+ * Runs a built-in shell script on paths that a user has named. The work is done in a child process, because on a hung
+ * mount a file call in this process would block the event loop, or one of Node's four pool threads, for ever.
  */
 import { execFile } from 'node:child_process';
 import { systemPath } from './system-folders.js';
@@ -12,7 +12,10 @@ export interface ScriptEnd {
 }
 
 export const MAX_PATH_BYTES = 4_096;
-/** Linux takes at least 128 KiB of arguments and variables, with a pointer and a NUL for each. */
+/**
+ * The size limit of one batch of paths. Linux allows at least 128 KiB of arguments and environment variables, and
+ * counts a pointer and a NUL for each.
+ */
 const MAX_ARGUMENTS_BYTES = 120_000;
 const ARGUMENT_OVERHEAD_BYTES = 9;
 /** A shell reports the signal N as this exit code plus N. */
@@ -27,7 +30,7 @@ export function runScript(script: string, args: readonly string[], signal?: Abor
   const options = { cwd: '/', env, signal, killSignal: 'SIGKILL' } as const;
   return new Promise((resolve, reject) => {
     const child = execFile('/bin/sh', ['-c', script, 'sh', ...args], options, (error, _, stderr) => {
-      // A process that waits for a mount may survive SIGKILL.
+      // Do not let the child keep Node running, because a process that waits for a mount may survive SIGKILL.
       child.unref();
       if (signal?.aborted) reject(signal.reason);
       else if (typeof error?.code === 'string') reject(error);
@@ -36,7 +39,10 @@ export function runScript(script: string, args: readonly string[], signal?: Abor
   });
 }
 
-/** Runs a script that is safe to repeat on any number of paths, in batches. @returns the first failure, if any */
+/**
+ * Runs a script on any number of paths, in batches. The script must be safe to repeat.
+ * @returns the first failure, if any
+ */
 export async function runOnPaths(
   script: string,
   paths: readonly string[],
@@ -46,7 +52,7 @@ export async function runOnPaths(
   let failed: ScriptEnd | undefined;
   for (const batch of inBatches(new Set(paths))) {
     let end = await run(script, batch, signal);
-    // Retry a killed script once, because a shutdown signals every process once, and then lets them finish.
+    // Retry a killed script once, because a shutdown signals each process only once, so the second run can finish.
     if (end.exitCode === null || end.exitCode > SIGNALLED) end = await run(script, batch, signal);
     if (end.exitCode !== 0) failed ??= end;
   }

@@ -1,12 +1,16 @@
 /**
  * Makes writes survive a power cut. A new file takes three steps: flush the file, give it its name, flush the folder.
- * Only then may it be reported as done. On macOS, Node's flush also empties the drive's cache; SQLite's must be told to.
+ * Only then may it be reported as done. On macOS, Node's flush also empties the drive's cache, but SQLite's does so
+ * only with `fullfsync`.
  */
 import { closeSync, constants, fsyncSync, openSync, promises } from 'node:fs';
 import { throwIfDiskError } from '../fs/disk-errors.js';
 import { isOnSmb } from './smb.js';
 
-/** A write-only drop folder cannot be opened. Windows and some network and FUSE file systems cannot flush a folder. */
+/**
+ * The error codes which mean that a folder cannot be flushed. A folder without read permission cannot be opened, and
+ * Windows and some network and FUSE file systems cannot flush any folder.
+ */
 const FOLDER_NOT_FLUSHABLE = new Set(['EACCES', 'EPERM', 'EINVAL', 'EISDIR', 'ENOTSUP', 'ENOSYS', 'EBADF']);
 
 /** Flushes a file's content and attributes, but not its name. @throws the error of the file system */
@@ -16,8 +20,8 @@ export async function flushFile(path: string | Buffer): Promise<void> {
 }
 
 /**
- * Opens a regular file on SMB for a flush. Linux ignores `fsync` there unless the file is open for writing.
- * @param flags for reading. They are used as they are if the file cannot be opened for writing
+ * Opens a regular file on SMB for reading and writing, because Linux ignores `fsync` on a read-only descriptor there.
+ * @param flags the flags for a read-only open, which is the fallback if the file cannot be opened for writing
  */
 export function openSmbFile(path: string | Buffer, flags = constants.O_RDONLY): Promise<promises.FileHandle> {
   return promises

@@ -1,7 +1,7 @@
 /**
- * Measures the memory of one process tree. The cheap figure counts a shared page once for each process, so it only
- * shows that a tree is within a limit. Proving a limit violation needs the exact figure, which takes long for a large
- * tree.
+ * Measures the memory of one process tree. `poll` gets a cheap upper bound, which counts a shared page once for each
+ * process, and so can only show that the tree is within a limit. Proving a limit violation needs the exact measurement
+ * of `confirm`, which is slow for a large tree.
  */
 import { processMemoryBytes, proportionalMemory } from './memory.js';
 
@@ -21,7 +21,7 @@ export class MemoryGauge {
   #newPids: ReadonlySet<number> = new Set();
   #exact: { readonly bytes: number; readonly atMost: number; readonly until: number } | undefined;
 
-  /** @param fileBytes the size of the tree's files that lie in memory */
+  /** @param fileBytes returns the size of the tree's files that are stored in memory, such as those in /dev/shm */
   constructor(private readonly fileBytes: () => number = () => 0) {}
 
   poll(members: readonly number[]): void {
@@ -39,7 +39,7 @@ export class MemoryGauge {
       if (estimate <= limitBytes) return estimate;
     }
     const { privateBytes, sharedBytes } = proportionalMemory(this.#members, this.#newPids);
-    // Take the larger of the two instead of their sum, because a mapped file of /dev/shm is counted in both.
+    // Take the larger of shared memory and file size, not their sum, because a mapped file of /dev/shm counts in both.
     const bytes = privateBytes + Math.max(sharedBytes, this.fileBytes());
     const now = performance.now();
     this.#exact = { bytes, atMost: this.atMost, until: now + Math.min(MAX_REUSE_MS, (now - startedAt) * REUSE_FACTOR) };

@@ -13,7 +13,10 @@ export function hostMemoryBytes(): number {
   return Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
 }
 
-/** What processes hold. Mapped files are left out, because the kernel can drop them at any time. */
+/**
+ * The memory that processes use. Mapped files on a disk are left out, because the kernel can drop their pages at any
+ * time.
+ */
 export interface MemoryUse {
   /** Anonymous memory, also in swap. */
   readonly privateBytes: number;
@@ -22,8 +25,8 @@ export interface MemoryUse {
 }
 
 /**
- * An upper bound for the memory of these processes together: a page counts for each process that has it. Linux leaves
- * out mapped files. ps(1) cannot tell them apart.
+ * An upper bound for the total memory of these processes, in which a shared page counts once for each process. Mapped
+ * files are left out on Linux, but included elsewhere, because ps(1) does not report them separately.
  */
 export function processMemoryBytes(pids: readonly number[]): number {
   if (process.platform !== 'linux') return ps(['rss'], pids).reduce((sum, [rss]) => sum + Number(rss), 0) * KIB;
@@ -62,7 +65,8 @@ function beyond(use: MemoryUse, other: MemoryUse | undefined): MemoryUse {
 }
 
 /**
- * Reads `status`, because `statm` counts pages, whose size depends on the kernel. Emulated kernels may lack `RssAnon`.
+ * Returns a process's memory, with shared pages counted in full. It reads /proc/PID/status, because `statm` counts
+ * pages, whose size depends on the kernel. `VmRSS` is the fallback for emulated kernels that lack `RssAnon`.
  */
 function residentUse(pid: number): MemoryUse {
   const bytesOf = statusOf(pid);
@@ -72,7 +76,10 @@ function residentUse(pid: number): MemoryUse {
   };
 }
 
-/** A process whose first thread has ended shows its memory only in the files of its other threads. */
+/**
+ * Reads the sizes in a process's `status` file. If its main thread has ended, that file shows no memory, so the file of
+ * another thread is read.
+ */
 function statusOf(pid: number): ReturnType<typeof sizesIn> {
   const first = sizesIn(`/proc/${pid}/status`);
   if (first('VmRSS') !== undefined) return first;
@@ -88,8 +95,8 @@ function statusOf(pid: number): ReturnType<typeof sizesIn> {
 }
 
 /**
- * Falls back to the upper bound if a process has made `smaps_rollup` unreadable, or if a kernel before 5.3 lacks its
- * fields.
+ * Returns a process's memory, with each shared page divided among the processes that have it. It falls back to
+ * {@link residentUse} if the process has made `smaps_rollup` unreadable, or if a kernel before 5.3 lacks its fields.
  */
 function proportionalUse(pid: number): MemoryUse {
   const bytesOf = sizesIn(`/proc/${pid}/smaps_rollup`);
@@ -98,7 +105,10 @@ function proportionalUse(pid: number): MemoryUse {
   return { privateBytes: anonymous + (bytesOf('SwapPss') ?? 0), sharedBytes: bytesOf('Pss_Shmem') ?? 0 };
 }
 
-/** Reads lines such as `RssAnon: 12 kB`. A process that has ended has none. */
+/**
+ * Reads a file with lines such as `RssAnon: 12 kB`, and returns a function that gives a field's size in bytes. For a
+ * process that has ended, all fields are undefined.
+ */
 function sizesIn(file: string): (field: string) => number | undefined {
   let text = '';
   try {

@@ -7,8 +7,8 @@ import { systemProgram } from './system-folders.js';
 export const NICE = systemProgram('nice');
 
 /**
- * Wraps a command in `nice`, which acts before the first thread or child exists. Lowering the priority later would miss
- * those.
+ * Wraps a command in `nice`, so that its priority is low from the start. Lowering it later would miss the threads and
+ * children that the program has already created.
  */
 export function niced(
   file: string,

@@ -13,13 +13,16 @@ export type PeerUser = { readonly uid: number } | { readonly problem: string };
 export interface PeerLookup {
   /** Settles by the timeout at the latest, and never rejects. */
   readonly answer: Promise<PeerUser>;
-  /** Resolves when the process has ended, which may be after a timeout. */
+  /** Resolves when the Perl process has ended. After a timeout, that may be later than `answer`. */
   readonly ended: Promise<void>;
 }
 
 export const PEER_LOOKUP_TIMEOUT_MS = 3000;
 
-/** macOS: SOL_LOCAL and LOCAL_PEERCRED, which Perl does not name. Linux's numbers depend on the architecture. */
+/**
+ * The level and option for `getsockopt`. On macOS they are SOL_LOCAL and LOCAL_PEERCRED, for which Perl has no
+ * constants. Linux uses Perl's constants, because its numbers depend on the architecture.
+ */
 const OPTION = process.platform === 'darwin' ? '0, 1' : 'Socket::SOL_SOCKET(), Socket::SO_PEERCRED()';
 /** The user id is the second field of both `ucred` (Linux) and `xucred` (macOS). */
 const SCRIPT = `require Socket; open S, "+<&=3" or die; print unpack "x4 I", getsockopt(S, ${OPTION}) || die`;
@@ -29,7 +32,7 @@ const MAX_ANSWER_CHARS = 16;
 /**
  * Looks up the user of a socket's peer.
  * @param socket must be paused, and stays paused. `'pipe'` makes a socket whose peer is this process, for a self-test.
- * @param perl only from the system's folders, because whoever supplies it decides who is the owner
+ * @param perl must come from the system's folders, because a fake Perl could report any peer as the owner
  */
 export function lookUpPeer(
   socket: Socket | 'pipe',
@@ -52,7 +55,7 @@ export function lookUpPeer(
   return { answer: answerOf(child, perl, timeoutMs), ended };
 }
 
-/** Tries a lookup of this process. Undefined if it works. */
+/** Tests the lookup on this process's own user. Returns the problem, or undefined if the lookup works. */
 export async function peerLookupProblem(timeoutMs?: number): Promise<string | undefined> {
   const user = await lookUpPeer('pipe', timeoutMs).answer;
   if ('problem' in user) return user.problem;
@@ -63,7 +66,10 @@ function failed(problem: string): PeerLookup {
   return { answer: Promise.resolve({ problem }), ended: Promise.resolve() };
 }
 
-/** libuv may make a descriptor blocking when it passes it on, and both processes share that flag. */
+/**
+ * Makes the socket non-blocking again. libuv may make a descriptor blocking when it passes it to a child, and parent
+ * and child share that flag.
+ */
 function restoreNonBlocking(socket: Socket): void {
   const { _handle: handle } = socket as { _handle?: { setBlocking?(isBlocking: boolean): void } | null };
   handle?.setBlocking?.(false);
@@ -80,7 +86,7 @@ function answerOf(child: ChildProcess, perl: string, timeoutMs: number): Promise
       child.kill('SIGKILL');
       child.stdout?.destroy();
     };
-    // After a stall of this process, an answer that has arrived meanwhile is read first.
+    // `setImmediate` lets an answer that arrived while the event loop was blocked be read before the lookup times out.
     const timer = setTimeout(() => setImmediate(giveUp), timeoutMs);
     child.on('error', (error) => resolve({ problem: `${perl} cannot start: ${error.message}` }));
     child.on('close', (code, signal) => {
@@ -92,7 +98,10 @@ function answerOf(child: ChildProcess, perl: string, timeoutMs: number): Promise
   });
 }
 
-/** Linux reports all users that a user namespace does not map as one overflow id, so that id may name anybody. */
+/**
+ * Returns the uid as the peer's user, or a problem if the uid is ambiguous. Linux reports the same overflow id for all
+ * users that a user namespace does not map.
+ */
 function userOf(uid: number): PeerUser {
   if (process.platform !== 'linux') return { uid };
   const overflowUid = Number(readProc('sys/kernel/overflowuid') ?? DEFAULT_OVERFLOW_UID);

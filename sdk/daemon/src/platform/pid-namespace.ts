@@ -1,10 +1,10 @@
 /**
- * Identifies the PID namespace. A stored pid is valid only in its own, and in another, such as a container, its process
- * seems to have ended.
+ * Identifies the PID namespace. A stored pid is valid only in the namespace in which it was recorded. Seen from another
+ * one, such as a container's, the process seems to have ended.
  */
 import { readlinkSync } from 'node:fs';
 
-/** The number of the namespace in which this process knows others by their pids. Empty without /proc. */
+/** Returns the number of this process's PID namespace, or '' without /proc. */
 export function pidNamespace(): string {
   try {
     return readlinkSync('/proc/self/ns/pid').replace(/\D/g, '');

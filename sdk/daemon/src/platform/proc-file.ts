@@ -1,6 +1,6 @@
 /**
- * Reads a file of a process in /proc. A scan reads hundreds of them. They report no size, so `readFileSync` would
- * allocate large buffers and make more system calls for each.
+ * Reads a process's file in /proc through one reused buffer, because a scan reads hundreds of them. These files report
+ * no size, so `readFileSync` would allocate large buffers and make more system calls for each.
  */
 import { closeSync, openSync, readSync } from 'node:fs';
 

@@ -1,10 +1,10 @@
-/** Finds the processes of a table that belong to one program. */
+/** Finds the entries of the process table that belong to one program. */
 import type { ProcessFacts } from './processes.js';
 
 /**
  * Returns the pids of a program's processes: the process group of `tree.leader`, those in `marked`, those in
  * `tree.seen`, and all their descendants.
- * @param tree its `seen` has the start times of the processes found earlier, by pid, and is updated
+ * @param tree `tree.seen` maps the pids that the previous call found to their start times. This call updates it.
  * @param isApart returns true for a child that is not part of the tree
  */
 export function walkProcessTree(

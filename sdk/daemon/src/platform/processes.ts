@@ -124,7 +124,7 @@ function rowsOfPs(pids?: readonly number[]): Row[] {
     parent: Number(parent),
     group: Number(group),
     threads: 1,
-    // "Fri Dec 25 03:53:05 2026", made safe for file names and lists.
+    // ps prints a time such as "Fri Dec 25 03:53:05 2026". Replace its spaces and colons, for file names and lists.
     start: words.slice(0, 5).join('_').replaceAll(':', '_'),
     isAlive: !state.startsWith('Z'),
     isStopped: state.startsWith('T'),

@@ -1,7 +1,7 @@
 /** Runs ps(1), for systems without /proc. */
 import { spawnSync } from 'node:child_process';
 
-/** One row of words for each process; of all processes without `pids`. Empty if ps cannot run. */
+/** Returns one row of words for each process in `pids`, by default for all processes. Empty if ps cannot run. */
 export function ps(columns: readonly string[], pids?: readonly number[]): string[][] {
   return psLines(columns, pids).map((line) => line.trim().split(/\s+/));
 }
@@ -17,7 +17,7 @@ export function psLines(
   const format = columns.flatMap((column) => ['-o', `${column}=`]);
   const { stdout } = spawnSync('/bin/ps', [...selection, ...options, ...format], {
     encoding: 'utf8',
-    // Start times are printed in the caller's time zone and language.
+    // Set the language and time zone, so that ps prints the same start time for every caller.
     env: { LC_ALL: 'C', TZ: 'UTC' },
     maxBuffer: Number.POSITIVE_INFINITY,
   });

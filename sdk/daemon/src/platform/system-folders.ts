@@ -1,4 +1,7 @@
-/** Finds the system's own tools. `PATH` never comes first, because any project folder or shim may be on it. */
+/**
+ * Finds the system's own tools. The system's folders are searched before `PATH`, because `PATH` may hold any project's
+ * folder or a shim.
+ */
 import { userInfo } from 'node:os';
 import { programProblem } from './programs.js';
 
@@ -23,7 +26,10 @@ export function systemProgram(name: string, folders: readonly string[] = systemF
   return folders.map((folder) => `${folder}/${name}`).find((path) => programProblem(path, '', '/') === null);
 }
 
-/** The `PATH` for our own scripts and helper programs. This process's own comes last, for a system that is not known here. */
+/**
+ * The `PATH` for reelhost's own scripts and helper programs: the system's folders, and then this process's `PATH`, for
+ * a system that keeps its tools elsewhere.
+ */
 export function systemPath(): string {
   const own = process.env['PATH'];
   return [...systemFolders(), ...(own ? [own] : [])].join(':');

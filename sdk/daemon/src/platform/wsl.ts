@@ -3,8 +3,8 @@ import { existsSync } from 'node:fs';
 import { release } from 'node:os';
 
 /**
- * Also checks the kernel, because a service does not get `WSL_DISTRO_NAME`. Docker Desktop's containers share that
- * kernel, but do not count.
+ * Whether this process runs in WSL. It also checks the kernel's release name, because a service does not get
+ * `WSL_DISTRO_NAME`. Docker Desktop's containers run on the same kernel, but do not count as WSL.
  */
 export function isWsl(): boolean {
   if (process.platform !== 'linux') return false;

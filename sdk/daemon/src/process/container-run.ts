@@ -1,10 +1,11 @@
 /**
- * Stops the container of a user's `docker run` or `podman run`. The container belongs to the engine, so it survives
- * when its client is killed. The command gets a label, by which the same client later finds the container and stops it.
+ * Stops the container of a user's `docker run` or `podman run`. The container belongs to the container engine, so it
+ * survives when its client, the `docker` or `podman` process, is killed. A label is therefore added to the command, by
+ * which the container is later found and stopped.
  *
- * The label changes if the machine is renamed or the state directory moves. A container that the engine is slow to
- * create may stay until `docker rm`, and Podman may still list a killed one as "Up" or "Stopping". On macOS, a program
- * that keeps printing can miss the SIGTERM that follows the death of its executor.
+ * Known limits: the label changes if the machine is renamed or the state directory moves. A container that the
+ * container engine is slow to create may stay until `docker rm`, and Podman may still list a killed one as "Up" or
+ * "Stopping". On macOS, a program that keeps printing can miss the SIGTERM that follows the death of its executor.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -15,7 +16,7 @@ import { basename } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as wait } from 'node:timers/promises';
 
-/** A user's command. Its directory and environment select the engine. */
+/** A user's command. Its working directory and environment decide which container engine it contacts. */
 export interface ClientCommand {
   readonly program: string;
   readonly argv: readonly string[];
@@ -37,7 +38,7 @@ export interface ContainerOwner {
 /** A command whose `argv` includes the label. */
 export interface ContainerRun extends ClientCommand {
   readonly label: string;
-  /** Replaces Docker's 10 s for a container without `--stop-timeout`. */
+  /** The seconds that a container without `--stop-timeout` gets to stop, in place of Docker's default of 10. */
   readonly defaultStopSec?: number;
 }
 
@@ -56,7 +57,10 @@ export interface ContainerStopOptions {
 }
 
 const CLIENTS = ['docker', 'podman'];
-/** How long the engine may take to list containers. A stop has no limit, because `--stop-timeout` has none. */
+/**
+ * How long the container engine may take to list containers. Stopping one has no time limit, because the user's
+ * `--stop-timeout` may be of any length.
+ */
 const ENGINE_TIMEOUT_MS = 15_000;
 const FIRST_CHECK_MS = 500;
 const CHECK_INTERVAL_MS = 3_000;
@@ -70,12 +74,12 @@ const STARTING_MS = 10_000;
 const CREATION_MS = 2_000;
 const NO_CONTAINER = 3;
 
-// The scripts get the directory, the client, the label and `defaultStopSec` as arguments. They enter the directory
-// themselves, because Node would block on a hung mount, and because the job may have removed it.
+// The scripts get the working directory, the client program, the label and `defaultStopSec` as arguments. They run `cd`
+// themselves, because Node's `cwd` option would block on a hung mount, and fail if the job has removed the directory.
 const LIST_SCRIPT = `cd "$1" 2>/dev/null || cd /; exec "$2" ps --all --filter "label=$3" --format '{{.State}}'`;
+// This script runs `stop` with SIGCONT as the signal, which only starts the `--stop-timeout`. `docker run` has already
+// passed SIGTERM to the container, and a second one could interrupt a program that is saving its work.
 // `--all` includes a container that is still starting, and one that Podman is stopping already.
-// `docker run` has already passed SIGTERM to the container, and a second one could interrupt a program that is saving
-// its work. So this script stops with SIGCONT, which only starts the `--stop-timeout`.
 const CONT_SCRIPT = `cd "$1" || cd /
 ids=$("$2" ps --all --quiet --filter "label=$3") || exit 1
 [ -n "$ids" ] || exit ${NO_CONTAINER}
@@ -96,7 +100,10 @@ export function isContainerClient(program: string): boolean {
   return CLIENTS.includes(basename(program));
 }
 
-/** Adds the owner's label. Undefined unless `run` or `container run` directly follows `docker` or `podman`. */
+/**
+ * Labels the command with `owner`, the job or executor that it belongs to. Returns undefined unless `run` or
+ * `container run` directly follows `docker` or `podman`.
+ */
 export function containerRunOf(command: ClientCommand, owner: ContainerOwner): ContainerRun | undefined {
   const { program, argv, cwd, env } = command;
   const at = argv[0] === 'container' ? 1 : 0;
@@ -107,8 +114,8 @@ export function containerRunOf(command: ClientCommand, owner: ContainerOwner): C
 }
 
 /**
- * Identifies this host. The path alone is not enough, because hosts on other machines or in containers can share both
- * it and a container engine.
+ * Identifies this host by its name, machine id and state directory. The directory's path alone is not enough, because
+ * hosts on other machines or in containers can have the same path and share a container engine.
  */
 function hostIdentity(stateDir: string | undefined): unknown[] {
   const sources = [
@@ -193,8 +200,9 @@ async function awaitScript(
 }
 
 /**
- * Whether a container appears shortly after its client has gone, because the engine finishes a creation regardless.
- * This waits only for a run with `--name`, because such a container would block that name.
+ * Waits briefly for a container to appear, and returns whether one did. The container engine finishes creating a
+ * container even if `docker run` has been killed. Only a run with `--name` waits, because a leftover container would
+ * block that name.
  */
 async function appearsLate(run: ContainerRun, clientMs: number | undefined, signal: AbortSignal): Promise<boolean> {
   const hasName = run.argv.some((word) => /^--name(?:=|$)/.test(word));
@@ -211,7 +219,7 @@ async function appearsLate(run: ContainerRun, clientMs: number | undefined, sign
 async function confirmStop(run: ContainerRun, hasSucceeded: boolean, signal: AbortSignal): Promise<void> {
   let states = await listStates(run, signal);
   if (!hasSucceeded && states.some(isRunning)) throw new Error(`${basename(run.program)} stop has failed`);
-  // Until `--rm` has finished, the next container cannot have the same `--name`.
+  // Wait until `--rm` has removed the container, because until then no new container can have the same `--name`.
   const deadline = performance.now() + ENGINE_TIMEOUT_MS;
   while (states.includes('removing') && performance.now() < deadline) {
     await wait(POLL_MS, undefined, { signal });
@@ -225,7 +233,7 @@ function isRunning(state: string): boolean {
 }
 
 async function listStates(run: ContainerRun, signal: AbortSignal): Promise<string[]> {
-  // Detach the script, so that it gets neither the terminal's Ctrl-C nor the low CPU share of this process's session.
+  // Detach the script, so that it gets neither the terminal's Ctrl-C nor the low CPU share of our Unix session.
   const script = spawn('/bin/sh', scriptArgs(LIST_SCRIPT, run), { env: run.env, detached: true });
   const timeout = AbortSignal.timeout(ENGINE_TIMEOUT_MS);
   const closed = once(script, 'close', { signal: AbortSignal.any([signal, timeout]) });

@@ -9,7 +9,7 @@ export const ExitCode = {
   usage: 2,
   /** The daemon asked about does not run. */
   notRunning: 3,
-  /** It runs, but is not healthy or not ready. */
+  /** The daemon runs, but is not healthy or not ready. */
   unhealthy: 4,
   /** Another instance is already running, and holds the lock. */
   alreadyRunning: 5,
@@ -18,7 +18,7 @@ export const ExitCode = {
   doctorFailed: 10,
   /** The gateway cannot be reached (commands that try once; `up` and `bridge` keep trying). */
   gatewayUnreachable: 69,
-  /** It may work later. */
+  /** The failure is temporary, so the same command may succeed later. */
   tryAgain: 75,
   /** Not paired, revoked, or another computer uses the same identity. */
   notPaired: 77,

@@ -32,7 +32,10 @@ export function tryNativeModule(open: (path: string) => { close(): unknown }): v
   }
 }
 
-/** Whether a program could not be loaded because the whole package is missing: npm skips it when it cannot compile it. */
+/**
+ * Whether `error` says that the package better-sqlite3 is missing altogether. npm skips that package if it cannot
+ * compile it.
+ */
 export function lacksNativeModule(error: unknown): boolean {
   const { code, message } = error as NodeJS.ErrnoException;
   return /MODULE_NOT_FOUND$/.test(code ?? '') && message.includes('better-sqlite3');

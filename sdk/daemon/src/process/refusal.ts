@@ -1,6 +1,6 @@
 /**
- * Says why a daemon does not start, or leaves something untouched. The message has a hint, and the code is for
- * programs.
+ * The error with which reelhost refuses to start a daemon or to change something. The message has a hint for the user,
+ * and `code` is for programs.
  */
 export class Refusal extends Error {
   override readonly name: string = 'Refusal';

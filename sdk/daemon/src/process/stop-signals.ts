@@ -2,21 +2,24 @@
  * Handles the signals that ask a daemon to stop: SIGTERM, SIGINT, and SIGHUP, which a closing terminal sends. A daemon
  * started with `nohup` ignores SIGHUP.
  *
- * A closed terminal must not crash the process either. At its end, Node restores the settings of the terminal it
- * started on and aborts when that fails, so the descriptors of a lost terminal are closed first.
+ * It also closes the descriptors of a lost terminal before the process exits. Node would otherwise try to restore that
+ * terminal's settings at exit, and abort when that fails.
  */
 import { closeSync, fstatSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { isatty } from 'node:tty';
 
 const STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
-/** systemd ends a login with SIGTERM and SIGHUP at once, and the kernel may deliver them in either order. */
+/**
+ * A SIGTERM within this time after a SIGHUP counts as the same stop request. systemd sends both at once when a login
+ * ends, and the kernel may deliver them in either order.
+ */
 const SAME_REQUEST_MS = 250;
 
 /**
- * Calls `stop` for each signal that asks this process to end. A second call means a forced stop. SIGHUP never forces a
- * stop, because a closing terminal causes two, one from the system and one from the shell. Neither does a SIGTERM that
- * comes together with it. While `isReload` returns true, SIGHUP is left to the caller's own listener.
+ * Calls `stop` for each signal that asks this process to end. A second call means a forced stop. SIGHUP never causes a
+ * second call, because a closing terminal sends it twice, through the system and through the shell. A SIGTERM right
+ * after a SIGHUP causes none either. While `isReload` returns true, SIGHUP is left to the caller's own listener.
  * @returns a function that removes the listeners
  */
 export function onStopSignal(stop: (signal: NodeJS.Signals) => void, isReload?: () => boolean): () => void {
@@ -29,7 +32,8 @@ export function onStopSignal(stop: (signal: NodeJS.Signals) => void, isReload?: 
     if (signal === 'SIGHUP' && (!mayHangUp || isReload?.() === true)) return;
     if (signal === 'SIGTERM' && hasJustHungUp) return endPair();
     hasJustHungUp = signal === 'SIGHUP';
-    // `setImmediate` lets a pending SIGTERM be handled first, because after a blocked event loop timers fire before it.
+    // `setImmediate` lets a pending SIGTERM be handled before `endPair`. After the event loop was blocked, Node runs
+    // timers before signal handlers.
     if (hasJustHungUp) setTimeout(() => setImmediate(endPair), SAME_REQUEST_MS).unref();
     mayHangUp = false;
     stop(signal);
@@ -43,9 +47,9 @@ export function onStopSignal(stop: (signal: NodeJS.Signals) => void, isReload?: 
 }
 
 /**
- * Whether this process was started with SIGHUP ignored. Node resets that at its start, so this checks for indirect
- * signs: the shell names `nohup` in `_`, `nohup` makes a terminal's standard input unreadable, and a parent that
- * ignores the signal has passed this on.
+ * Whether this process was started with SIGHUP ignored. Node resets the signal's handling when it starts, so this
+ * checks three indirect signs: the variable `_` names `nohup`, standard input is write-only (as `nohup` leaves it on a
+ * terminal), or the parent process ignores SIGHUP.
  */
 function isHangUpIgnored(): boolean {
   if (basename(process.env['_'] ?? '') === 'nohup') return true;

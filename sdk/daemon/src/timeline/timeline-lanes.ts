@@ -53,7 +53,10 @@ export interface Stretch {
   readonly to: number;
 }
 
-/** `name` is for screen readers. `clock` makes labels for the ticks; by default they tell the time since the beginning. */
+/**
+ * Draws the lanes as one SVG that scrolls sideways. `name` is its label for screen readers. `clock` formats the labels
+ * of the ticks, which by default show the time since `stretch.from`.
+ */
 export function lanesSvg(content: Lanes, stretch: Stretch, name: string, clock?: (at: number) => string): string {
   return `<div class="scroll">${draw(WIDE, content, stretch, name, clock)}</div>`;
 }
@@ -136,7 +139,10 @@ function moment(mark: Mark, at: number, laneTop: number, height: number): string
   return `<g class="mark">${title}<circle cx="${x}" cy="${laneTop + LANE_HEIGHT - 7}" r="2.4"/></g>`;
 }
 
-/** Returns ticks at round times, with at most `maxSteps` steps between them. */
+/**
+ * Returns the ticks' offsets in milliseconds. Their interval is a round time that fits at most `maxSteps` times into
+ * `lengthMs`, but is never longer than 6 hours.
+ */
 function tickTimes(lengthMs: number, maxSteps: number): number[] {
   const steps = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 30_000, 60_000, 300_000, 600_000];
   const step = [...steps, 900_000, 7_200_000].find((ms) => Math.floor(lengthMs / ms) <= maxSteps) ?? 21_600_000;

@@ -1,11 +1,11 @@
 /**
- * Builds the frame of every timeline page: one HTML file without scripts, fonts or external addresses. Names and
- * reasons are untrusted, so all text passes {@link escapeHtml}. A policy in the page forbids the browser to load or run
- * anything.
+ * Builds the frame of every timeline page: one HTML file without scripts, fonts or external addresses. The text on a
+ * page, such as a job's name, is untrusted, so all of it passes {@link escapeHtml}. The page's Content Security Policy
+ * forbids the browser to load or run anything.
  */
 import { TIMELINE_STYLE } from './timeline-style.js';
 
-/** Text for an element or a quoted attribute. Marks that turn the direction of text are left out. */
+/** Escapes text for an element or a quoted attribute, and removes Unicode's bidirectional control characters. */
 export function escapeHtml(text: string): string {
   const entities: Record<string, string> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;', "'": '&#39;' };
   return text
@@ -15,7 +15,7 @@ export function escapeHtml(text: string): string {
 
 const KNOWN_OPS = new Set(['stage', 'publish', 'ffmpeg', 'ffprobe', 'close', 'gateway', 'local']);
 
-/** The colour of an op, and whether it failed. */
+/** Returns the CSS classes that give an op its colour, and mark it if it has failed. */
 export function opClass({ op, failed }: { readonly op: string; readonly failed: boolean }): string {
   const name = `op-${KNOWN_OPS.has(op) ? op : 'other'}`;
   return failed ? `${name} failed` : name;
@@ -24,11 +24,11 @@ export function opClass({ op, failed }: { readonly op: string; readonly failed: 
 export interface PageHead {
   readonly title: string;
   readonly subtitle: string;
-  /** A number and what it counts. */
+  /** The figures in the page's header, each as a value and its caption. */
   readonly cards: readonly (readonly [string, string])[];
 }
 
-/** The whole page. @param body markup; its texts are escaped */
+/** Returns the whole HTML page. @param body HTML, in which the caller has already escaped all text */
 export function timelinePage({ title, subtitle, cards }: PageHead, body: string): string {
   const card = ([value, what]: readonly [string, string]): string =>
     `<div class="card"><b>${escapeHtml(value)}</b><span>${escapeHtml(what)}</span></div>`;
@@ -55,7 +55,7 @@ ${body}
 `;
 }
 
-/** The colours and their meaning. @param items the op, and its name for people */
+/** Returns the legend of the ops' colours. @param items pairs of an op and its display name */
 export function legend(items: readonly (readonly [string, string])[], more = ''): string {
   const shown = items.map(
     ([op, name]) => `<span><i class="${opClass({ op, failed: false })}"></i>${escapeHtml(name)}</span>`,

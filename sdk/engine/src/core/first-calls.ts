@@ -1,7 +1,7 @@
 /**
- * Tracks the calls with which a program may begin when it runs from its start. A restarted program that begins with any
- * other call is taken to continue its earlier run. The choice between repeating and continuing cannot wait for a later
- * call, because the first call must already get either a remembered result or one from the current files.
+ * Tracks the calls that a program may make first when it runs from its start. If a restarted program begins with one of
+ * them, it is assumed to repeat its earlier run, and otherwise to continue it. The first call must decide this, because
+ * it already needs either a remembered result (repeating) or one from the current files (continuing).
  */
 const SENDS_A_FILE = new Set(['stage', 'writeFile']);
 
@@ -12,13 +12,19 @@ export interface FirstCalls {
    * because its branches run concurrently.
    */
   readonly sent: readonly string[];
-  /** The calls that sent a file which no later call has used. A program may continue by sending these files again. */
+  /**
+   * The calls that sent a file and were not yet followed by another kind of op. They do not count as first calls,
+   * because a program that continues its earlier run may begin by sending these files again.
+   */
   readonly justSent: readonly string[];
 }
 
 export const NO_CALLS: FirstCalls = { first: '', sent: [], justSent: [] };
 
-/** Adds a call. `name` identifies it without its content and arguments, which differ with the input. */
+/**
+ * Adds a call. `name` identifies the call by its op and path only, because its content and other arguments depend on
+ * the program's input.
+ */
 export function withCall(calls: FirstCalls, op: string, name: string): FirstCalls {
   const { sent, justSent } = calls;
   const first = calls.first || name;

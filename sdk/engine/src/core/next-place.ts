@@ -1,22 +1,23 @@
 /**
- * Decides which runner work moves to after a failure, from the record of its earlier failures. session/placement.ts
- * asks the gateway which of the choices has a runner, and carries out the decision.
+ * Decides where work runs next after a failure, from the record of its earlier failures. A decision lists choices, each
+ * a set of runners to avoid. session/placement.ts asks the gateway which choice leaves a usable runner, and carries out
+ * the decision.
  *
- * Work changes its runner only through this decision, and each kind of failure has a limit, so all work ends. Video
- * work avoids the runners that it has left. The job of an offered task also ranks the other runners, and keeps its
- * record from one attempt to the next.
+ * Work changes its runner only through this decision, and each kind of failure has a limit, so no work moves for ever.
+ * Video work avoids the runners that it has left. The job of an offered task also ranks the other runners, and keeps
+ * its record from one attempt to the next.
  */
 import { type Fault, faultOf } from '@reelhost/reelbolt-protocol/faults';
 
 /** The maximum number of runners that the gateway lets one job avoid. */
 export const MAX_AVOIDED = 32;
 
-/** How often one attempt may order a new job after each kind of failure. */
+/** How often one attempt may request a new gateway job after each kind of failure. */
 export const MAX_FAILURES = {
   lost: 4,
   /** The limit is high, because hand-backs and evictions are no fault of the work. Further ones count as `lost`. */
   handedBack: 32,
-  // The likelier it is that the input causes a fault, the fewer runners it is tried on.
+  // The next four are the kinds of `Fault`. The likelier the input is to blame, the fewer runners the work is tried on.
   host: 32,
   suspect: 8,
   unsuited: 3,
@@ -25,7 +26,10 @@ export const MAX_FAILURES = {
   refused: MAX_AVOIDED,
   /** The third crash ends a job, as it does on a broker with the default `max_interruptions`. */
   crashed: 2,
-  /** Each restart of an executor may withdraw its task from all jobs that wait, so this limit is high. */
+  /**
+   * This limit is high, because whenever an executor restarts, its runner may stop offering the task and return all
+   * jobs that wait for it.
+   */
   withdrawn: 100,
   blocked: 32,
 } as const;
@@ -34,7 +38,10 @@ export const MAX_FAILURES = {
 const MAX_TRIES = 4;
 /** If only avoided runners match queued work for this long, the work stops avoiding them. */
 const AVOIDED_MS = 60_000;
-/** The gateway needs a few seconds to learn that a runner has withdrawn a task. */
+/**
+ * The delay before a new job is requested after a runner has stopped offering the task, because the gateway needs a few
+ * seconds to learn of that.
+ */
 const WITHDRAWN_MS = 2_000;
 /** These errors are retried even if the runner calls them final, because each try gets a new URL. */
 const WITH_A_NEW_URL = ['stage_failed', 'publish_failed'];
@@ -61,7 +68,7 @@ export interface OpError {
   readonly notStarted: boolean;
   /** How often this runner has tried the op. */
   readonly tries: number;
-  /** The op is the task itself, and does not only move a file. */
+  /** Whether the op runs the task itself, as opposed to transferring one of its files. */
   readonly isTheTask: boolean;
 }
 
@@ -106,8 +113,8 @@ export interface Decision {
   /** The pause before taking a choice whose `needs` is `nothing`, because that choice may lead to the same runner. */
   readonly delayMs?: number;
   /**
-   * Whether the job must not share an executor with another job that has crashed as often, because one more crash ends
-   * it.
+   * Whether one more crash would end the job. Such jobs of one sender run one at a time, so that one of them cannot end
+   * the others by crashing an executor that they share.
    */
   readonly runsAlone?: boolean;
 }
@@ -136,7 +143,7 @@ export function nextPlace(record: PlaceRecord, event: PlaceEvent, at: Whereabout
     case 'taskBlocked':
       return decide(record, 'blocked', at, (next) => whileBlocked(next, at), 'stay');
     case 'taskFailed':
-      // The exit code may be the task's own result, so the job does not wait for disconnected hosts before it fails.
+      // Consider only connected runners, and wait for no others, because the exit code may be the task's normal result.
       return decide(record, CANNOT_START.includes(event.exitCode) ? 'suspect' : 'input', at, (next) =>
         preferences(next, 'connected'),
       );
@@ -156,7 +163,7 @@ export function countOf({ failures }: PlaceRecord, kind: Kind): number {
 }
 
 const FAULTS: readonly Kind[] = ['host', 'suspect', 'unsuited', 'lacking'];
-/** An attempt returns to a runner with one of these failures only if no other runner is left. */
+/** After one of these failures, the attempt avoids the runner for as long as another runner is left. */
 const BARRING: readonly Kind[] = [...FAULTS, 'refused'];
 const RUN_FAILURES: readonly Kind[] = ['crashed', 'lost', 'input'];
 
@@ -167,8 +174,8 @@ function beginAttempt(earlier: PlaceRecord): Decision {
 }
 
 /**
- * Decides whether queued work should avoid fewer runners. The list of avoided runners only shrinks, so the job is
- * ordered again only a few times during one wait.
+ * Decides whether queued work should avoid fewer runners. Each change replaces the gateway's job, but that happens only
+ * a few times during one wait, because the list of avoided runners only shrinks.
  */
 function whileQueued(record: PlaceRecord, unreachableMs: number, isWorking: boolean, at: Whereabouts): Decision {
   const stay = { record, otherwise: 'stay' } as const;
@@ -176,7 +183,7 @@ function whileQueued(record: PlaceRecord, unreachableMs: number, isWorking: bool
   if (!record.isTask) return { ...stay, choices: [] };
   const isLooser = ({ avoid }: Choice): boolean =>
     avoid.length < at.avoided.length && avoid.every((id) => at.avoided.includes(id));
-  // A runner that was only busy may have become free meanwhile.
+  // Stop avoiding runners where the task was only blocked or withdrawn, because they may be able to run it by now.
   const choices = preferences(record, 'working', []).slice(0, isWorking ? 1 : undefined);
   return { ...stay, choices: choices.filter(isLooser) };
 }
@@ -211,7 +218,7 @@ function afterError(record: PlaceRecord, error: OpError, at: Whereabouts): Decis
   const { op, code, retryable, tries } = error;
   const fault = faultOf(error);
   const isLast = tries >= MAX_TRIES || !(retryable || WITH_A_NEW_URL.includes(code));
-  // Moving repeats all earlier steps, so a fault that may be transient is first retried on the same runner.
+  // Retry a fault that may be transient on the same runner first, because another runner must repeat all earlier steps.
   const isPersistent = isLast || fault === 'host' || code === 'disk_full';
   // `unsupported_op` causes no move here, because the event `runnerLacks` has already searched for another runner.
   if (isPersistent && op !== 'close' && code !== 'unsupported_op') return afterFault(record, fault, isLast, at);

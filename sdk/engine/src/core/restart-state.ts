@@ -1,15 +1,17 @@
 /**
- * Defines what a run knows about the run before it, with queries on that state. Only `decide` in restart.ts changes it.
+ * Defines what one run of an engine client's program knows about the run before it, with queries on that state. Only
+ * `decide` in restart.ts changes the state.
  */
 import { type FirstCalls, NO_CALLS } from './first-calls.js';
 
 /**
- * - `unlogged`: the work has no `executionId`, so no run can follow it. This mode never changes.
+ * How this run relates to the earlier run of the same work.
+ * - `unlogged`: the work has no `executionId`, so no later run can resume it. This mode never changes.
  * - `undecided`: the run has no job yet, and has not read the log.
  * - `fresh`: every op runs, and is logged first.
- * - `repeating`: every step so far was one of the earlier run, whose result the program has got again.
- * - `overtaking`: the first op that the earlier run did not send is on its way. The run is `fresh` once a step has finished.
- * - `continuing`: the program wants the earlier run's files, and has not got that run's session. Every op runs, unlogged.
+ * - `repeating`: every step so far has matched a step of the earlier run, and has returned that step's result.
+ * - `overtaking`: the run has sent the first op that is not in the log. It becomes `fresh` once a step has finished.
+ * - `continuing`: the program needs the earlier run's files, but is not in that run's session. Ops run unlogged.
  * - `inSession`: like `continuing`, but the run has taken over that session. This mode never changes.
  */
 export type Mode = 'unlogged' | 'undecided' | 'fresh' | 'repeating' | 'overtaking' | 'continuing' | 'inSession';
@@ -36,19 +38,19 @@ export interface JobLog extends Steps {
   readonly isRestored: boolean;
 }
 
-/** What a run leaves to the next one. The fields are a stored format. */
+/** The log of ops that a run stores for the next run. The fields are a stored format. */
 export interface RunLog extends JobLog {
   readonly request: string;
   /**
    * The calls with which the program is known to begin when it runs from its start. They come from the last such run,
-   * and from later runs that found nothing to continue.
+   * and from later runs that tried to continue but had to start afresh.
    */
   readonly firstCalls: readonly string[];
 }
 
 /** The options of the work that matter to a restart. */
 export interface Work {
-  /** The digest of the options that decide what a new session is, such as its template. */
+  /** The digest of the options that determine how a new session is set up, such as its template. */
   readonly request: string;
   readonly onRestart: 'repeat' | 'continue' | undefined;
   /** Whether a new session can get the files that an earlier run wrote. */
@@ -70,27 +72,29 @@ export interface RestartState {
   /** The number of ops that this run has sent in the current job, and the id of the last op. */
   readonly position: { readonly count: number; readonly lastId: string };
   /**
-   * The id of the earlier job whose logged outcome the latest step got. Undefined if the step went to the current job.
+   * If the latest step was answered from the log, the id of the earlier job in which it ran. Undefined if the step was
+   * sent to the current job.
    */
   readonly inheritedFrom: string | undefined;
   /** The outcomes of the finished steps, and their total size. They are copied into the log of the next job. */
   readonly finished: { readonly outcomes: readonly Outcome[]; readonly bytes: number };
   /** Whether this run has had a session. */
   readonly hasOpened: boolean;
-  /** Whether the last job was lost because the gateway evicted it while this run was silent but alive. */
+  /** Whether the gateway evicted the last job because this run had gone silent, although the run was still alive. */
   readonly wasEvicted: boolean;
 }
 
 /** How a session is restored to the point that the program has reached. */
 export interface Restoration {
   /**
-   * The state of the earlier run's files. If the program needs them, they are `inSession`, `inJournal` or `lost`. If it
-   * must not see them, they are `unwanted`. `settled` means that the run is unlogged, or repeats the earlier run in its
-   * session.
+   * The state of the earlier run's files. If the program needs them, they are `inSession`, `inJournal` (the workspace's
+   * journal) or `lost`. If it must not see them, they are `unwanted`. `settled` means that they need no handling,
+   * because the run is unlogged, or repeats the earlier run in that run's session.
    */
   readonly earlierFiles: 'inSession' | 'inJournal' | 'lost' | 'unwanted' | 'settled';
   /**
-   * Whether the job replaces an earlier run's session or an evicted session. A workspace then repeats its commands too.
+   * Whether the job replaces an earlier run's session or an evicted session. If so, restoring a workspace also runs its
+   * commands again, and does not only restore its files.
    */
   readonly isRebuilt: boolean;
 }
@@ -124,7 +128,7 @@ export function repeats({ mode }: RestartState): boolean {
   return mode === 'repeating' || mode === 'overtaking';
 }
 
-/** Whether the session has seen ops that this run has not reached. */
+/** Whether the earlier run took steps in this job that this run has not reached yet. */
 export function isSessionAhead({ ahead }: RestartState): boolean {
   return ahead.inherited.length > 0 || ahead.opIds.length > 0;
 }

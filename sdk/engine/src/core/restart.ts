@@ -1,10 +1,11 @@
 /**
- * Decides what a restarted program gets: either remembered results or the files as they are, never both. restart/op-log.ts
- * supplies the inputs and carries out the decisions.
+ * Decides whether a restarted program repeats its earlier run and gets the remembered results, or continues that run
+ * and gets its files as they are. It never gets both. restart/op-log.ts supplies the inputs and carries out the
+ * decisions.
  *
- * A program that repeats its calls may use the earlier session only while it follows the log: that session's files are
- * those of the last op that ran, whichever results the runner still remembers. A program that continues takes those
- * files, and its ops run.
+ * A program that repeats may use the earlier session only while its calls match the log. Remembered results do not roll
+ * the session back, so a call that differs would see files that later ops have changed. A program that continues wants
+ * those files, and all its ops really run.
  *
  *     undecided ─┬─▶ fresh ──▶ repeating ──▶ overtaking ──▶ fresh
  *                └─▶ continuing ─┬─▶ inSession
@@ -67,7 +68,10 @@ export interface Decision {
   readonly answer?: Answer;
 }
 
-/** Limits the log, because a restart reads all of it. A runner that keeps fewer results answers `op_expired`. */
+/**
+ * The maximum number of ops in the log. It is limited because a restart reads the whole log. A runner may remember
+ * fewer results, and then answers a repeated op whose result it has dropped with `op_expired`.
+ */
 export const MAX_LOGGED_OPS = 10_000;
 export const MAX_INHERITED_BYTES = 1024 ** 2;
 const START_OVER: Answer = { type: 'startOver' };
@@ -89,7 +93,7 @@ export function decide(state: RestartState, input: RestartInput): Decision {
       if (state.earlier !== undefined) return { state };
       return { state, warnings: freshStart(state, 'that run had another stepId, or left no log of its ops') };
     case 'sessionRestored': {
-      // A later run may now continue in this session. If this run is itself continuing, its log must not be repeated.
+      // A later run may now continue in this session. It cannot repeat a continuing run, whose ops are not logged.
       const restored = withJob(state, { isRestored: true });
       // A run that is still logging ops needs no write here, because its next op writes the log.
       return continues(state) || state.job?.isRepeatable === false ? stopLogging(restored) : { state: restored };

@@ -51,7 +51,7 @@ const ENCODE = 'encode';
 export class FleetChunkRunner implements PipelineRunner {
   readonly #group: JobGroup;
   readonly #names: SessionNames;
-  /** The plan, in which the files that filters use have their names in the session. */
+  /** The plan, with each file path in its filters replaced by that file's name in the session. */
   readonly #plan: ChunkPlan;
   readonly #stamp: string;
   readonly #cuts: Promise<unknown>[] = [];
@@ -102,8 +102,8 @@ export class FleetChunkRunner implements PipelineRunner {
   }
 
   /**
-   * Verifies downloaded chunks that are missing from `recorded`, and removes unusable ones. A download gets its name
-   * only when it is complete.
+   * Returns the usable chunks in the work folder that are missing from `recorded`, and removes the unusable ones. A
+   * chunk's download gets its final file name only when it is complete.
    */
   async recover(recorded: readonly LoggedChunk[]): Promise<LoggedChunk[]> {
     const { workDir, signal } = this.options;
@@ -184,7 +184,7 @@ export class FleetChunkRunner implements PipelineRunner {
       if (event.type === 'progress' && event.label === ENCODE) attempt.onProgress((event.percent ?? 0) / 100);
     };
     const work = async (session: MediaSession): Promise<string> => {
-      // The first file is uploaded before the job exists, so no runner waits for it.
+      // The session uploads its first file before it requests a job, so no runner sits idle during this upload.
       await session.stage(this.#absolute(part.path), files.input);
       for (const [name, path] of this.#names.inputs) await session.stage(path, name);
       const log = await session.ffmpegFor(argvFor, { label: ENCODE });

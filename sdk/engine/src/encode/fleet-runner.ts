@@ -84,8 +84,8 @@ export class FleetRunner implements EncodeRunner<EncodeResult> {
   }
 
   /**
-   * Stores the id of the job group in the work folder, so that the next call finds what a killed one left at the
-   * gateway.
+   * Chooses the job group's id and stores it in the work folder, so that the next call can find the jobs and files that
+   * a killed call left at the gateway. If the folder names another group, that group is cleared first.
    */
   async #takeOverGroup(): Promise<string> {
     const file = join(this.#workDir, 'group');
@@ -98,7 +98,10 @@ export class FleetRunner implements EncodeRunner<EncodeResult> {
   }
 }
 
-/** Turns a missing ffmpeg or ffprobe into a fallback to one piece, because only chunks need them on this host. */
+/**
+ * Turns `ToolMissing` into `NotChunkable`, so that the encode falls back to one piece on a runner. Only a chunked
+ * encode needs ffmpeg and ffprobe on this host.
+ */
 function unlessMissing(end: Promise<StepEnd>): Promise<StepEnd> {
   return end.catch((error: unknown) => {
     throw error instanceof ToolMissing ? new NotChunkable(error.message) : error;

@@ -15,7 +15,7 @@ import type { SessionEvent } from '../session/context.js';
 import type { WorkOptions } from '../work-options.js';
 import { cancelStaleJobs, unfetchedResults, uploads } from './leftovers.js';
 
-/** What an encode needs of its engine. */
+/** The parts of the engine client that an encode uses. */
 export interface Fleet {
   readonly api: GatewayApi;
   readonly files: FileStore;
@@ -26,15 +26,19 @@ export interface Fleet {
 
 /** The options of an encode's jobs. Limits apply to each job separately. */
 export interface GroupOptions extends Omit<WorkOptions, 'executionId' | 'onRestart' | 'stepId' | 'onEvent'> {
-  /** A unique id of this encode. A call cancels the jobs, and removes the stored files, of earlier calls with it. */
+  /**
+   * A unique id of this encode. If an earlier call had the same id, its jobs are cancelled and its stored files are
+   * removed.
+   */
   readonly group?: string;
   /** Relative paths start here. Default: the working directory. */
   readonly cwd?: string;
   /** The events of every job. `part` is, for example, `chunk 3 of 12`. */
   readonly onEvent?: (event: SessionEvent, part: string) => void;
   /**
-   * Receives, before any upload, what the connected runners lack, such as `encoders: libx256`. `missing` has each
-   * required name that no runner offers, with its list. The callback may throw to give up.
+   * Receives, before any upload, the requirements that the connected runners do not meet, such as `encoders: libx256`.
+   * `missing` has each required name that no runner offers, and its list in `requires`, such as `encoders`. The
+   * callback may throw to give up.
    */
   readonly onUnmet?: (requirements: string, missing?: readonly { list: string; name: string }[]) => void;
 }
@@ -47,8 +51,8 @@ const MAX_KILLS = 3;
 const SIGNALLED = [137, 143, 255];
 
 /**
- * Whether a sleep of this host may have caused the error. When a host wakes, all deadlines have passed, its jobs are
- * abandoned, and the network is still down.
+ * Whether the error may result from this machine having been asleep. When it wakes, all deadlines have passed, the
+ * gateway has ended its jobs as abandoned, and the network is still down.
  */
 function maySleepExplain(error: unknown): error is Error {
   if (error instanceof SessionLost) return error.cause instanceof JobAbandoned;
@@ -99,7 +103,10 @@ export class JobGroup {
     return this.#opened;
   }
 
-  /** Merges the options of one job with the caller's. A list in the caller's `requires` replaces the derived one. */
+  /**
+   * Merges the options of one job with the caller's. Each list in the caller's `requires`, such as `encoders`, replaces
+   * the list that was derived from the encode.
+   */
   optionsFor(own: WorkOptions): WorkOptions {
     const { onEvent: _, ...given } = this.options;
     return {
@@ -111,7 +118,9 @@ export class JobGroup {
     };
   }
 
-  /** Runs `work` in a session of its own. Without a `part` it is the whole encode. */
+  /**
+   * Runs `work` in a session of its own. `part` names the job, and is undefined for a job that does the whole encode.
+   */
   async run<T>(part: string | undefined, work: (session: MediaSession) => Promise<T>, own: WorkOptions): Promise<T> {
     await this.open();
     const title = (this.options.name ?? this.title).slice(0, MAX_TITLE_LENGTH);

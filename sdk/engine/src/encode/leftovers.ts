@@ -26,7 +26,10 @@ export function uploads(files: FileStore, projectId: string, prefix: string): Pr
   return listAll(files, `projects/${encodeURIComponent(projectId)}/sources/${encodeURIComponent(prefix)}`);
 }
 
-/** Lists the group's results that runners have published and nobody has fetched. Their keys name only the job. */
+/**
+ * Lists the keys of the group's results that runners have published and nobody has fetched. A key holds only a job's
+ * id, so each job is read from the gateway to find its group.
+ */
 export async function unfetchedResults(api: GatewayApi, files: FileStore, prefix: string): Promise<string[]> {
   const keys: string[] = [];
   for (const key of await listAll(files, 'runner-staging/')) {

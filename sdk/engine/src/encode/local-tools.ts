@@ -6,7 +6,7 @@ import { Refused } from '../errors.js';
 
 /** Each method settles only when its program has ended, even after an abort. */
 export interface LocalTools {
-  /** `kind` says what the command does, for tools that run some steps elsewhere or later. */
+  /** `kind` names the step of the encode, so that an implementation can run some steps elsewhere or later. */
   ffmpeg(argv: readonly string[], signal?: AbortSignal, kind?: StepKind): Promise<StepEnd>;
   ffprobe(argv: readonly string[], onStdout: (text: string) => void, signal?: AbortSignal): Promise<StepEnd>;
 }

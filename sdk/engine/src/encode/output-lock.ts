@@ -15,9 +15,12 @@ interface Lock {
 
 /** The flag with which `open` takes an exclusive lock on macOS and the BSDs. Node has no constant for it. */
 const O_EXLOCK = 0x20;
-/** The prefixes of socket names that have no file. */
+/** The prefixes for sockets that need no file: abstract sockets on Linux, and named pipes on Windows. */
 const NAMESPACES: Partial<Record<NodeJS.Platform, string>> = { linux: '\0', win32: '\\\\.\\pipe\\' };
-/** The full length of a socket name, because releases of Node pad a shorter name in different ways. */
+/**
+ * Lock names fill the maximum length of a socket name, because Node's releases pad a shorter name in different ways,
+ * and would then not see each other's locks.
+ */
 const NAME_LENGTH = 107;
 
 /** Runs `work` while it holds a lock on each output. It creates the outputs' folders. @throws Refused */
