@@ -12,8 +12,9 @@ const POLL_MS = 250;
 const FONTS_AT_START = listFonts();
 
 /**
- * If the font folder is missing, waits until all fonts are back at their full size, because subtitles would silently
- * lack a half-written font. It returns after {@link MAX_INSTALL_WAIT_MS} in any case.
+ * If the font folder is missing, waits until it has the same fonts, with the same sizes, as when this process started.
+ * Otherwise ffmpeg could meet a half-written font, and silently render subtitles without it. In any case, the wait ends
+ * after {@link MAX_INSTALL_WAIT_MS}.
  * @throws TaskError the reason of `signal`
  */
 export async function waitForFonts(signal: AbortSignal): Promise<void> {

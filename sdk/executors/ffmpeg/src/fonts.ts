@@ -1,8 +1,8 @@
 /**
  * Sets up the bundled fonts, so that drawtext and subtitles work without any font of the system.
  *
- * Each program gets a fontconfig configuration that names only this folder, and an empty home. The folder and its
- * licence are part of the package. Raise the version whenever a font is added, removed or replaced.
+ * Each program gets an empty home, and a fontconfig configuration that names only FONT_FOLDER. That folder and its
+ * licence are part of the package. Raise FONTSET_VERSION whenever a font is added, removed or replaced.
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { FONT_FOLDER } from './font-folder.js';
 /** The version of the bundled fonts, which is compared numerically with a job's `requires.fontsetVersion`. */
 export const FONTSET_VERSION = '1.1.0';
 
-/** The filters that use the fonts. An ffmpeg that lacks one announces no font set. */
+/** The filters that use the fonts. If ffmpeg lacks one of them, the executor reports `fontsetVersion` as '0'. */
 export const TEXT_FILTERS: readonly string[] = ['drawtext', 'subtitles'];
 
 /** The fonts and their configuration, as child processes need them. Paths are absolute. */

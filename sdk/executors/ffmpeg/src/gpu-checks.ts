@@ -8,7 +8,10 @@ import { gpuDevices } from './probe/gpu-devices.js';
 import { blockedAdvice, blockedText, diagnoseEncoder, type EncoderState } from './probe/gpu-diagnosis.js';
 import type { Toolchain } from './toolchain.js';
 
-/** The state of one encoder. `unchecked` means that it works only as `run --unchecked` starts it. */
+/**
+ * The state of one encoder. `unchecked` means that it works only with `run --unchecked`, which uses no sandbox and
+ * passes on more of the shell's environment variables.
+ */
 type Finding = EncoderState | { kind: 'unchecked'; reason: string };
 
 /**

@@ -32,7 +32,7 @@ const NEEDED: Readonly<Record<'encoders' | 'decoders' | 'filters', Readonly<Reco
   filters: { drawtext: 'text overlays', subtitles: 'burnt-in subtitles', zscale: 'HDR and log footage' },
 };
 
-/** Checks this computer for the executor, with the variables and arguments that it would get. */
+/** Checks the ffmpeg, sandbox and GPU that the executor would use with these environment variables and arguments. */
 export async function checkHost(variables: Variables, args: readonly string[] = []): Promise<CheckResult[]> {
   const options = optionsOf(args, variables);
   const gpuSettings = { for: options?.gpu ?? 'off', device: options?.['gpu-device'] };
@@ -105,8 +105,8 @@ function sandboxCheck(report: SandboxReport, mode: string): CheckResult {
 }
 
 /**
- * Warns of Landlock under WSL. Windows drives use 9P, which makes a new inode for each lookup, while Landlock's rules
- * refer to inodes. The self-test misses this, because it runs on the Linux disk.
+ * Warns that Landlock under WSL may deny access to Windows drives. Landlock's rules refer to inodes, and those drives
+ * use 9P, which makes a new inode for each lookup. The self-test misses this, because it runs on the Linux disk.
  */
 function windowsDriveChecks({ name }: SandboxReport): CheckResult[] {
   if (name !== 'landlock' || !isWsl()) return [];

@@ -1,13 +1,14 @@
 /**
  * Runs an ffmpeg command that a local user typed, on that user's own files.
  *
- * Only this task may name files outside a session. Its authority is the order, a file that only this user can write
- * (@reelhost/daemon/local-run). The job's arguments are never read, because any client of the broker can choose them.
- * The ops of sessions cannot reach this code.
+ * Only this task may name files outside a session. It takes the command from the job's order, a file that only this
+ * user can write (@reelhost/daemon/local-run). The job's arguments are never read, because any client of the broker can
+ * choose them. The ops of sessions cannot reach this code.
  *
- * Order of events: order → its disks answer (job-disks.ts) → safe names → validator → hidden folder beside the output →
- * ffmpeg, with the inputs exposed read-only → each output gets its final name (job-outputs.ts) → the folder is removed.
- * An interrupted job starts again, unless its outputs were complete.
+ * A job reads its order, waits until its disks respond (job-disks.ts), gives its files safe names (names.ts) and
+ * validates the command. ffmpeg then runs in a hidden work folder beside the output, with read-only inputs. Finally
+ * each output gets its final name (job-outputs.ts), and the work folder is removed. An interrupted job starts again,
+ * unless its outputs were complete.
  */
 
 import { existsSync, mkdtempSync, readFileSync, statSync } from 'node:fs';
@@ -100,8 +101,8 @@ async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
   if (order.clears !== undefined && order.gateway !== undefined) {
     const { clears, gateway } = order;
     const { clearFleet } = await import('./chunked/fleet-run.js');
-    // Clear a job's work at the gateway only if that job has ended, because a retry clears its own leftovers. A retry
-    // that starts meanwhile waits until the clearing is done, or it would lose its new jobs at the gateway.
+    // Remove what the cancelled job `clears` left at the gateway. Skip this if it is being retried, because the retry
+    // cleans up by itself. A retry that starts during the removal waits, or it would lose its new gateway jobs.
     if (await coordinator.steps.hasEnded(clears)) await turns.run(clears, () => clearFleet(job, gateway, clears));
     return {};
   }
@@ -150,8 +151,8 @@ function onlyPrintsInformation(argv: readonly string[]): boolean {
 }
 
 /**
- * If standard input is redirected from a file (`< in.mp4`), names that file in the argv wherever a bare ffmpeg could
- * seek in it. That is so for /dev/stdin, and from ffmpeg 6 on also for `-`.
+ * If standard input is redirected from a file (`< in.mp4`), returns the argv with that file's path as the input, so
+ * that ffmpeg can seek in it as it could in a shell. This applies to /dev/stdin, and from ffmpeg 6 on also to `-`.
  */
 function withStdinFile({ order: { argv, pipes }, services }: LocalJob): string[] {
   const [major = 6] = releaseOf(services.programs.version) ?? [];
@@ -250,14 +251,16 @@ function runIn(
   const isSameDisk = statSync(folder).dev === statSync(stateDir).dev;
   const hostReserveBytes = isSameDisk ? context.terms.hostReserveBytes : 0;
   const endless = { maxOutputBytes: Number.POSITIVE_INFINITY, sessionQuotaBytes: Number.POSITIVE_INFINITY };
-  // Restore the links to the inputs as well, because they are in the temporary folder, which the system may clean.
+  // Extend `prepare` to recreate the links to the inputs, because the system may have cleaned them out of the temporary
+  // folder.
   const prepare: MediaServices['prepare'] = async () => {
     const fault = await services.prepare?.();
     const isSameHome = links?.startsWith(`${services.environment['HOME']}/`) === true;
     if (fault === undefined && isSameHome && !existsSync(links)) linkFiles(links, shown);
     return fault;
   };
-  // A job with a pipe never restarts for memory, because a pipe cannot be replayed and may carry an endless recording.
+  // Do not kill and restart a job with a pipe when memory runs out, because a pipe's data cannot be sent again, and may
+  // be an endless recording.
   const contention = order.pipes === undefined ? services.contention : undefined;
   const competingJob = { jobId: context.jobId, restart: memoryWait };
   const own = { ...services, ...endless, prepare, contention, competingJob };
@@ -271,8 +274,8 @@ function runIn(
     timeLimitMs: Number.POSITIVE_INFINITY,
     progress: context.progress,
     waitForDisks: () => disks.wait(),
-    // If the work folder is not on the state directory's disk, only its number of files is limited. Count them in a
-    // child process, because that disk may hang at any moment.
+    // If the work folder is not on the state directory's disk, only its number of files is limited. So skip the
+    // periodic size check until a child process counts too many files, because that disk may hang at any moment.
     mayExceedBounds: async () => isSameDisk || (await disks.hasMoreEntries(folder, services.sessionMaxFiles)),
     services: own,
   };

@@ -1,7 +1,7 @@
 /**
- * Decides whether ffmpeg seems to have run out of space. The log also holds texts from the media (a title may be "No
- * space left on device"), so only the exit code and ffmpeg's own, unindented lines count. Only the disk can confirm the
- * result, because a name in the media may hold a line break, followed by an imitation of such a line.
+ * Decides whether ffmpeg seems to have run out of disk space. Only the exit code and ffmpeg's own, unindented lines
+ * count, because the log also quotes the media's metadata (a title may be "No space left on device"). The result is not
+ * proof without a check of the disk: a name in the media can fake such a line after a line break.
  */
 
 /** The exit codes for lack of space: 128 + SIGXFSZ, and since ffmpeg 6.1 also -ENOSPC and -EFBIG as a byte. */

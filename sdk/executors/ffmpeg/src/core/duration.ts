@@ -15,8 +15,8 @@ export function parseDurationUs(text: string): number | undefined {
 }
 
 /**
- * Returns the length that the argv itself sets, in microseconds: -t, or -to minus -ss, of the last output. Input
- * options are those before an -i, output options all after the last one.
+ * Returns the output length that the argv sets, in microseconds: -t, or else -to minus -ss. Only the options after the
+ * last -i count, because earlier ones apply to inputs. If an option is repeated, its last value is used.
  */
 export function durationFromArgv(argv: readonly string[]): number | undefined {
   const lastInput = argv.lastIndexOf('-i');
@@ -28,15 +28,15 @@ export function durationFromArgv(argv: readonly string[]): number | undefined {
   return Math.max(0, until - (optionUs(output, '-ss') ?? 0)) || undefined;
 }
 
-/** The limit of `-frames:v` for the last output. */
+/** Returns the frame limit that the argv's last `-frames:v` or `-vframes` sets. */
 export function framesFromArgv(argv: readonly string[]): number | undefined {
   const frames = Number(argv.findLast((_word, at) => ['-frames:v', '-vframes'].includes(argv[at - 1] ?? '')));
   return frames > 0 ? frames : undefined;
 }
 
 /**
- * The length of the output from the lengths of the inputs, in the order of the -i options; undefined when a filter may
- * change it.
+ * Estimates the output's length from `inputUs`, the lengths of the inputs in the order of their -i options. Returns
+ * undefined if a filter or a loop may change the length.
  */
 export function durationFromInputs(
   argv: readonly string[],
@@ -69,7 +69,7 @@ export class InputDurations {
   readonly found: (number | undefined)[] = [];
   #rest = '';
 
-  /** @returns true when a new line was found. */
+  /** Parses the next piece of the log. Returns whether it has added a duration to `found`. */
   feed(text: string): boolean {
     if (this.found.length >= 64) return false;
     const before = this.found.length;

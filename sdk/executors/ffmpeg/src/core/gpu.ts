@@ -11,7 +11,7 @@ type ModelOption = { words: readonly string[]; name: string };
 type ModelFile = { role: 'input' | 'output'; options: readonly ModelOption[] };
 type CommandModel = { global: readonly ModelOption[]; files: readonly ModelFile[] };
 
-/** Whose jobs the owner allows to use the GPU, and the render node that the owner has chosen. */
+/** The owner's GPU settings: which jobs may use the GPU (`for`), and which render node they use (`device`). */
 export interface GpuSettings {
   readonly for: 'off' | 'local' | 'all';
   readonly device: string | undefined;
@@ -80,8 +80,8 @@ export function vaapiProblem(model: CommandModel): Problem | undefined {
 }
 
 /**
- * Returns the options of an output with the upload filters that VAAPI needs. The validator has refused unclosed quotes,
- * so the appended text is parsed as two separate filters.
+ * Returns an output's options, with the upload filters appended to its video filters if it uses a VAAPI encoder. The
+ * user's filters cannot swallow the appended text, because the validator has refused unclosed quotes.
  */
 export function withUpload(output: Pick<ModelFile, 'options'>): readonly ModelOption[] {
   if (!kindsOf(output).includes('vaapi')) return output.options;

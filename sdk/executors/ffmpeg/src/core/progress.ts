@@ -28,10 +28,10 @@ export interface MediaProgress {
   pace?: Pace;
 }
 
-/** Times are in seconds. */
+/** The position in the output (`time`), the encoding speed, and the estimated time left (`eta`). Times are seconds. */
 type Pace = { time?: number; speed?: number; eta?: number };
 
-/** A longer line is no progress line: it is skipped to its end. */
+/** The maximum length of a progress line. The parser skips a longer line. */
 export const MAX_LINE_BYTES = 1024;
 /** The highest percentage that is reported before ffmpeg has exited with 0. */
 export const MAX_RUNNING_PERCENT = 99;

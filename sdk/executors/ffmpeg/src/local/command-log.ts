@@ -1,4 +1,7 @@
-/** Saves what a user's own command prints. `reelhost run` follows the file, so the job does not depend on a terminal. */
+/**
+ * Saves what a user's ffmpeg command prints in a file, so that the job does not depend on a terminal. `reelhost run`
+ * prints that file as it grows.
+ */
 
 import { appendFileSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -10,7 +13,10 @@ import { withTypedNames } from './names.js';
 export const MAX_SPOOL_BYTES = 256 * 1024 * 1024;
 const MAX_LINE_BYTES = 65_536;
 
-/** A file of limited size, created by its first write. If the disk is full, the file is cut and the job continues. */
+/**
+ * An append-only file, created by its first write. Once it would exceed MAX_SPOOL_BYTES, or a write fails as on a full
+ * disk, `isCut` is set and further data is dropped, so that the job can continue.
+ */
 export class Spool {
   bytes = 0;
   isCut = false;
@@ -39,7 +45,10 @@ export class Spool {
   }
 }
 
-/** Writes standard error in whole lines, with the user's file names. It works on bytes: tags need not be UTF-8. */
+/**
+ * Saves ffmpeg's standard error in whole lines, with the file names that the user typed in place of the safe names. It
+ * works on bytes, because the media's metadata in the log need not be UTF-8.
+ */
 export class CommandLog {
   /** The first line about damaged input. */
   damage: string | undefined;

@@ -19,7 +19,10 @@ interface FileEnd {
 const GSM_FRAME_BYTES = 33;
 const ADTS_HEADER_BYTES = 7;
 
-/** Whether a file's end explains EIO. The keys are extensions, because `-v error` hides the demuxer's name. */
+/**
+ * For each format, a test of whether the file is truncated in a way that makes ffmpeg report EIO. The formats are
+ * identified by extension, because with `-v error` the log does not name the demuxer.
+ */
 const EXPLAINS_EIO: Readonly<Record<string, (end: FileEnd) => boolean>> = {
   '.gsm': ({ size }) => size % GSM_FRAME_BYTES !== 0,
   // An AAC file gives EIO only if it ends within a frame header, which begins with twelve set bits.
@@ -46,8 +49,8 @@ export async function firstDiskError(
 }
 
 /**
- * Reads a whole file, and returns its end, or undefined if any part is unreadable. A child process reads it, because a
- * descriptor of this process would freeze all jobs if the share hung.
+ * Reads a whole file, and returns its size and last bytes, or undefined if any part is unreadable. A child process
+ * reads it, because if a network share hung while this process had the file open, all jobs would freeze.
  */
 function readThrough(path: string, signal: AbortSignal): Promise<FileEnd | undefined> {
   return new Promise((resolve) => {

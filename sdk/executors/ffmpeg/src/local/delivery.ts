@@ -2,9 +2,9 @@
  * Gives finished outputs their final names. Each appears whole or not at all, and never replaces a file unless the user
  * has allowed that.
  *
- * Order of events: every output is flushed and lies beside its target under a hidden name → the list of them is durable
- * (@reelhost/daemon/local-run) → each gets its name. A job that was killed after that does not run ffmpeg again: it
- * only renames the remaining files.
+ * First every output is moved beside its target under a hidden name, and flushed. Then the list of these files is
+ * stored durably (@reelhost/daemon/local-run), and only then are they renamed. A job that is killed after the list is
+ * stored does not run ffmpeg again: it only renames the remaining files.
  */
 
 import { lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
@@ -32,7 +32,7 @@ export interface DeliveryTerms {
   readonly mark: string;
   /** The folder whose default ACL the output inherited when it was created. */
   readonly madeIn: string;
-  /** Receives each way in which the result differs from a file written in place. */
+  /** Receives notices for the user, for example that a folder was created, or that the file could not get its owner. */
   notice(code: string, message: string): void;
 }
 
@@ -93,8 +93,8 @@ async function takesMode(path: string, mode: number): Promise<boolean> {
 }
 
 async function copyAnew(from: string, to: string, mode: number): Promise<string> {
-  // Keep the copy private until it has its final permissions. Ignore a failure, because not every file system has
-  // modes.
+  // Make the source private, because the copy inherits its mode and must stay private until it gets its final
+  // permissions. Ignore a failure, because not every file system has modes.
   await chmod(from, 0o600).catch(() => undefined);
   await rm(to);
   await copyContent(from, to, mode);
@@ -136,8 +136,8 @@ async function nameNewSegments(finished: readonly FinishedFile[]): Promise<Reado
 }
 
 /**
- * Gives a file its final name, or its fallback name if the final one is taken and may not be replaced. A segment fails
- * instead, unless the existing file plays the same.
+ * Gives a file its final name, or its fallback name if the final one is taken and may not be replaced. For a playlist's
+ * segment it throws instead of using the fallback, unless the existing file would play the same as the new segment.
  * @returns the final path
  */
 async function giveName(file: FinishedFile): Promise<string> {

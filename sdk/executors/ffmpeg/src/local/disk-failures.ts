@@ -1,6 +1,7 @@
 /**
- * Fails a local job whose disk has failed, whether ffmpeg or the executor met the error. It never infers one from a
- * duration. A gateway's ops and `--unchecked` do not pass here, because their exit code belongs to their caller.
+ * Fails a local job whose disk has failed, whether ffmpeg or the executor met the error. A short output is never taken
+ * as a sign of such a failure, because a command may shorten its output on purpose. A gateway's ops and `--unchecked`
+ * commands skip the checks of ffmpeg's log, because their callers interpret the exit code themselves.
  */
 import { dirname } from 'node:path';
 import { diskErrorCode, fullDiskCode } from '@reelhost/daemon/internal';
@@ -34,7 +35,10 @@ const ADVICE = 'check the disk or share, and try again';
 const WRAPPING: readonly string[] = ['output_folder', 'ffmpeg_unavailable', 'ffprobe_unavailable'];
 const PLAYLIST = /\.(?:m3u8|mpd)$/i;
 
-/** An `execute` that also throws the TaskErrors disk_unavailable, disk_full, and ffmpeg_failed for an unfinished output. */
+/**
+ * Returns a wrapper of `execute` that watches ffmpeg's log for file errors. The wrapper throws the TaskError
+ * disk_unavailable or disk_full for a disk problem, and ffmpeg_failed if an output could not be finished.
+ */
 export function executeChecked(check: FileCheck): typeof execute {
   return async (tool, argv, timeoutSec, run, sinks, shown) => {
     const errors = new FileErrors(check.files, argv);
@@ -69,8 +73,8 @@ export function executeChecked(check: FileCheck): typeof execute {
 function writeFailure(error: FileError, check: FileCheck, exitCode: number, stderrTail: string): TaskError {
   const message = `cannot write ${describe(error, check)}`;
   if (error.code !== undefined) return unavailable(`${message}; ${ADVICE}`, { stderrTail });
-  // Check the whole log for a full disk too, because after a failed write the segment muxer gives a different reason
-  // when it cannot finish the file.
+  // Look for a full disk in the exit code and the log's tail too, because after a failed write the segment muxer gives
+  // a different reason when it cannot finish the file.
   if (isLackOfSpace(error.reason) || isDiskFull(exitCode, stderrTail))
     return new TaskError('disk_full', `no space is left on the disk of ${check.nameOf(error.name)}`);
   // If ffmpeg failed, put its reason first, because an earlier error may have caused the failed write.
@@ -127,7 +131,10 @@ export function isExcusedStep(order: LocalRunOrder, details: unknown): boolean {
   return allowsDamage(order) && (details as JsonObject | undefined)?.['isSalvageable'] === true;
 }
 
-/** Turns a disk error of the executor's own call into disk_unavailable, and returns any other error as it is. */
+/**
+ * Turns a disk error from one of the executor's own file system calls into disk_unavailable. Returns any other error as
+ * it is.
+ */
 export function asDiskFailure(error: unknown, { argv }: LocalRunOrder): unknown {
   const cause = error instanceof TaskError && WRAPPING.includes(error.code) ? error.cause : error;
   const code = diskErrorCode(cause);

@@ -1,6 +1,6 @@
 /**
- * Detects an ffmpeg that was stopped before it opened its inputs. Only afterwards does it answer a signal with exit
- * code 255. Before that, it may even exit with 0.
+ * Detects an ffmpeg that a stop signal ended before it had opened its inputs. The exit code does not reveal this:
+ * ffmpeg exits with 255 on a signal only once its inputs are open, and before that it may even exit with 0.
  */
 import { interruptIfStopping } from '@reelhost/sdk/internal';
 import { abortReason } from '@reelhost/session-ops/ops/op';

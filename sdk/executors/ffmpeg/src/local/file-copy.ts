@@ -1,4 +1,4 @@
-/** Copies a file on any disk. Node's `copyFile` calls `fchmod`, and fails where a disk refuses that. */
+/** Copies a file even to a disk that refuses `chmod`, where Node's `copyFile` fails because it calls `fchmod`. */
 import { constants, createReadStream, createWriteStream, openSync } from 'node:fs';
 import { copyFile } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';

@@ -1,6 +1,7 @@
 /**
- * Finds ffmpeg's own lines about a file that it could not read or write, because it may exit with 0 after them. Tags
- * can hold the same words, so a line counts only if it begins with the name or the number of one of the command's files.
+ * Finds the log lines in which ffmpeg says that it could not read or write a file, because it may still exit with 0.
+ * The media's metadata in the log can hold the same words, so most lines count only if they begin with the name or the
+ * number of one of the command's files.
  */
 import { StringDecoder } from 'node:string_decoder';
 import type { DISK_ERRORS } from '@reelhost/daemon/internal';
@@ -26,7 +27,7 @@ export interface CommandFile {
 
 export interface FileError {
   readonly name: string;
-  /** The operating system's or ffmpeg's words. */
+  /** The error text from the operating system or from ffmpeg, such as `Input/output error`. */
   readonly reason: string;
   /** Undefined if this is not a disk error. */
   readonly code: DiskErrorCode | undefined;
@@ -69,7 +70,10 @@ export class FileErrors {
   segment: FileError | undefined;
   /** The line in which bubblewrap says that a disk error kept it from mounting a file. */
   mount: string | undefined;
-  /** Whether the Matroska demuxer has met the end of a truncated file. Within the header, it reports that as EIO. */
+  /**
+   * Whether the Matroska demuxer has logged that a file is truncated. If the file ends within its header, ffmpeg also
+   * reports EIO, which is then not a disk error.
+   */
   isCut = false;
   readonly #inputs: readonly CommandFile[];
   readonly #outputs: readonly CommandFile[];

@@ -1,6 +1,7 @@
 /**
- * Guards the input of a watched folder between its validation and each program that opens it. Whoever may write in the
- * folder could otherwise put a link to a private film there, or above it.
+ * Checks, before each program opens a watch's input, that the file has not been replaced since its validation.
+ * Otherwise a user who may write in the watched folder could replace the file, or a parent folder, with a link to a
+ * private video.
  */
 import { closeSync, constants, lstatSync, openSync, realpathSync } from 'node:fs';
 import { type FoundFile, fileMark } from '@reelhost/daemon/local-run';
@@ -53,8 +54,8 @@ export class FoundInput {
 }
 
 /**
- * Returns the file's inode and ctime, which cannot be forged as its size and mtime can. Returns undefined if the file
- * is missing, has another fingerprint, or is reached through a link.
+ * Returns the file's inode and ctime, which, unlike its size and mtime, cannot be forged. Returns undefined if the file
+ * is missing, has changed its fingerprint since the watch found it, or is reached through a link.
  */
 function standingOf({ path, mark }: FoundFile): string | undefined {
   if (fileMark(path) !== mark || realpathSync(path) !== path) return undefined;

@@ -5,10 +5,13 @@ import { filterTable } from '../core/argv/filter-table.js';
 import { localFileOptions } from '../core/argv/local-policy.js';
 import type { NewNames } from './local-names.js';
 
-/** The functions that return a file's new name, one for each use. */
+/** The functions that return the new name of an input file, a folder and an output file. */
 export type GraphNames = Pick<NewNames, 'input' | 'folder' | 'output'>;
 
-/** `columns` selects the release of ffmpeg, which decides what a value without a name means. */
+/**
+ * Returns the filtergraph with its file names replaced through `names`. `columns` identifies ffmpeg's release (see
+ * `columnsFor`), which decides the option that a positional argument of a filter sets.
+ */
 export function renameInGraph(text: string, names: GraphNames, columns: readonly number[]): string {
   return mapArguments(text, (name, { key, value }, position) => {
     const use = localFileOptions(name)?.[key ?? filterTable(name, columns)?.byPlace[position]?.[0] ?? ''];

@@ -1,15 +1,15 @@
 /**
- * Waits for the disks of one local job. The executor's file calls are mostly synchronous, so one on a hung share would
- * freeze all its jobs. A job therefore waits here before its first call, and again whenever it has waited for something
- * else. A hang that begins between two calls is not caught.
+ * Waits until the disks that a local job uses respond. The executor's file system calls are mostly synchronous, so one
+ * call on a hung network share would freeze all its jobs. A job therefore waits here before its first such call, and
+ * again after any other wait, during which a share may have hung. A hang that begins between two calls is not caught.
  */
 import { answersSoon, waitForDisks } from '@reelhost/daemon/internal';
 import { ScriptPool } from '@reelhost/session-ops/internal';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 
 /**
- * How long an idle shell is kept. It exceeds the interval of an encode's disk checks, so one shell serves the whole
- * job.
+ * How long the shell that runs the disk checks is kept while it is idle. This exceeds the interval between an encode's
+ * checks, so one shell serves the whole job.
  */
 const SHELL_IDLE_MS = 2_500;
 const scripts = new ScriptPool(SHELL_IDLE_MS);
@@ -51,7 +51,10 @@ export class JobDisks {
     return exitCode === 0;
   }
 
-  /** Whether the job can remove its files from this folder. A job that is stopped waits only briefly. */
+  /**
+   * Waits until the folder's disk responds, and returns whether the job can then remove its files there. A job that is
+   * being stopped waits only briefly, and gets false if the disk does not respond.
+   */
   canCleanUp(folder: string): Promise<boolean> {
     return this.wait([folder]).then(
       () => true,

@@ -15,12 +15,15 @@ import { findSegments, refuseTakenSegment } from './segments.js';
 import { madeFiles } from './work-folder.js';
 
 /**
- * The limit for the list of outputs. A result may have 4 MiB, which the frames of a long video would exceed, so further
- * outputs are only counted.
+ * The maximum size of the list of outputs in a job's result. Further outputs are only counted, because a result may
+ * have only 4 MiB, and a long video saved as one image per frame would exceed that.
  */
 const MAX_LISTED_BYTES = 3_500_000;
 
-/** @returns the report, with the outputs and the notices of their delivery */
+/**
+ * Moves the files that ffmpeg wrote from the work folder to their final paths.
+ * @returns `report`, with the outputs and the notices of their delivery added
+ */
 export async function deliver(job: LocalJob, command: PreparedCommand, report: JsonObject): Promise<JsonObject> {
   const { order, stateDir } = job;
   const { jobId } = job.context;

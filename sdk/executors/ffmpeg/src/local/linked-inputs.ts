@@ -1,8 +1,8 @@
 /**
- * Lets a command read its inputs when its work folder cannot hold links, as on exFAT, FAT and many shares. Only
- * bubblewrap can mount inputs into the work folder, and the other sandboxes need links. The links then go into a folder
- * of the host, and the command names its inputs below that folder. The work folder stays beside the output, which
- * therefore needs no space on another disk.
+ * Lets a command read its inputs when its work folder cannot hold symbolic links, as on exFAT, FAT and many shares.
+ * Every sandbox except bubblewrap, which mounts the inputs, needs links to them. In this case the links go into a
+ * temporary folder of the host, and the command's input paths are rewritten to point there. The work folder stays
+ * beside the output, so the output needs no space on another disk.
  */
 import { rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,8 +14,8 @@ import { type GraphNames, renameInGraph } from './graph-names.js';
 const JOINED = 'concat:';
 
 /**
- * Whether the folder can hold symbolic links. It creates one to find out, because FUSE and SMB come with and without
- * them.
+ * Whether the folder can hold symbolic links. It creates one to find out, because some FUSE and SMB mounts support them
+ * and others do not.
  */
 export function holdsLinks(folder: string): boolean {
   const trial = join(folder, '.reelhost-link');

@@ -1,6 +1,6 @@
 /**
- * Rewrites a concat list that names files elsewhere, or files with awkward names. The user's list stays as it is, and a
- * copy has the new names. Everything else in it is left to the validator.
+ * Makes a copy of a concat list with safe file names, if the list names files outside its folder, or has names that
+ * ffmpeg would misread. The user's list is not changed. Any other problem in the list is left to the validator.
  */
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';

@@ -12,7 +12,7 @@ import { foldedPath, normalPath, pathProblem } from '../core/argv/path-rules.js'
  */
 export const MANY_FILES = 32;
 
-/** The file that each name stands for. This is plain data, so it can be sent to a thread. */
+/** Maps the names in a job's work folder to the user's files. This is plain data, so it can be sent to a thread. */
 export interface LocalNames {
   /** The user's working directory, as an absolute path. */
   readonly cwd: string;
@@ -60,7 +60,7 @@ export class NewNames implements LocalNames {
   }
 
   /**
-   * Returns the absolute path of a typed name. As in the kernel, `..` after a link leads to the parent of its target.
+   * Returns the absolute path of a typed name. As in the kernel, `link/..` leads to the parent of the link's target.
    */
   pathOf(typed: string, base = this.cwd): string {
     const name = typed.replace(/^file:/, '');
@@ -78,7 +78,8 @@ export class NewNames implements LocalNames {
   }
 
   /**
-   * Names an input by giving its folder a safe name, so that the file keeps its base name and its neighbouring files.
+   * Returns a name for an input in which its folder is renamed, so that the file keeps its base name where possible,
+   * and ffmpeg can find the files beside it.
    */
   inFolder(typed: string): string {
     const path = this.pathOf(typed);
@@ -98,7 +99,8 @@ export class NewNames implements LocalNames {
   }
 
   /**
-   * Names a folder. Inputs and outputs get different names for it, so that the input folder can be mounted read-only.
+   * Returns a safe name for a folder. A folder that is both read and written gets one name for each `use`, so that the
+   * one for inputs can be mounted read-only.
    */
   folder(typed: string, use: 'in' | 'out' = 'in'): string {
     const path = this.pathOf(typed);
@@ -128,7 +130,10 @@ export class NewNames implements LocalNames {
     return this.#give(join(folder, rest), typed, safeExtension(rest), `${parent}/`);
   }
 
-  /** Generates a name. It is unusual on purpose, because it is replaced wherever it appears in the log. */
+  /**
+   * Generates and records a new name for `path`. The name is unusual on purpose, because every occurrence of it in the
+   * log is replaced with what the user typed.
+   */
   #give(path: string, typed: string, extension: string, parent = ''): string {
     this.#count += 1;
     const name = `${parent}reelhost_${this.#count}_${extension}`;

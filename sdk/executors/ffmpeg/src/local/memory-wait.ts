@@ -18,8 +18,8 @@ const WAITING: ProgressReport = { stage: 'waiting', detail: 'waiting for memory'
  */
 const POLL_MS = 500;
 /**
- * The minimum timeout of a job that may be killed instead of a larger job when memory runs out. With a shorter timeout,
- * the job might time out while it waits for a long encode.
+ * A job needs at least this timeout to be killed and restarted in place of a larger job when memory runs out. With a
+ * shorter one, it might time out while it waits for a long encode to free the memory.
  */
 const MIN_TIMEOUT_TO_WAIT_MS = 86_400_000;
 
@@ -35,8 +35,8 @@ export class MemoryWait {
   }
 
   /**
-   * Whether the job may be killed instead of a larger job when memory runs out. A chunk's job may be, because on its
-   * last try it waits for memory and starts over.
+   * Whether the job can wait for memory and start over, and so may be killed in place of a larger job. This includes a
+   * part of a chunked encode: its coordinator retries it, and on its last try it waits for memory itself.
    */
   get canWait(): boolean {
     return this.#hasSlot && (this.job.context.timeoutMs ?? 0) >= MIN_TIMEOUT_TO_WAIT_MS;

@@ -20,7 +20,9 @@ type Content = string | number | Buffer | readonly Content[];
 const BOX_HEAD_BYTES = 8;
 const MEDIA = 'moov/trak/mdia';
 const CODECS = `${MEDIA}/minf/stbl/stsd`;
-/** For each box whose children are walked, the bytes of its own fields, which precede them. */
+/**
+ * Maps the path of each box whose children are compared to the size, in bytes, of the fields before its first child.
+ */
 const CONTAINERS: ReadonlyMap<string, number> = new Map([
   ['moov', 0],
   ['moov/trak', 0],
@@ -34,7 +36,7 @@ const CONTAINERS: ReadonlyMap<string, number> = new Map([
   [`${CODECS}/enca`, 28],
   [`${CODECS}/encv`, 78],
 ]);
-/** User data such as a title or a location, a handler, an extended language tag, and bit rates. */
+/** The boxes that the comparison skips: user data such as a title, handlers, extended language tags and bit rates. */
 const IGNORED: ReadonlySet<string> = new Set(['udta', 'hdlr', 'elng', 'btrt']);
 const BIT_RATE_BOX_BYTES = 20;
 /** Matches the start of `esds` up to its bit rates: two descriptor headers, whose lengths ffmpeg pads to four bytes. */
@@ -46,20 +48,20 @@ const DATED: ReadonlySet<string> = new Set(['moov/mvhd', 'moov/trak/tkhd']);
 const VERSION_AND_FLAGS_BYTES = 4;
 const LANGUAGE_BYTES = 2;
 
-/** Whether the segments that belong to one header decode alike with the other. It accepts any bytes. */
+/** Whether segments written for one header would decode the same with the other. Malformed input never throws. */
 export function areHeadersInterchangeable(first: Buffer, second: Buffer): boolean {
   return isDeepStrictEqual(fileContent(first), fileContent(second));
 }
 
 /**
- * Returns what is compared of a file. It includes the offsets of the top-level boxes, because a playlist addresses
- * fragments in the header's own file by byte ranges.
+ * Returns the parts of a header file that are compared. They include the offsets of the top-level boxes, because the
+ * file may also hold fragments, which a playlist addresses by byte range.
  */
 function fileContent(file: Buffer): Content {
   return splitBoxes(file)?.map((box) => [box.type, box.offset, boxContent(box, box.type)]) ?? file;
 }
 
-/** @returns undefined unless boxes with 32-bit sizes fill the bytes exactly */
+/** Splits the bytes into boxes. Returns undefined if they are not exactly a sequence of boxes with 32-bit sizes. */
 function splitBoxes(bytes: Buffer): Box[] | undefined {
   const boxes: Box[] = [];
   let offset = 0;
@@ -91,7 +93,7 @@ function leafContent({ type, body }: Box, path: string): Content {
   return before === null ? body : without(body, before[0].length, DESCRIPTOR_RATES_BYTES);
 }
 
-/** Each of the two dates has 64 bits in version 1, and otherwise 32. */
+/** Removes a box's creation and modification dates. Each has 64 bits in version 1 of the box, and otherwise 32. */
 function withoutDates(body: Buffer): Buffer {
   return without(body, VERSION_AND_FLAGS_BYTES, body[0] === 1 ? 16 : 8);
 }

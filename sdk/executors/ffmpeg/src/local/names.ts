@@ -1,9 +1,10 @@
 /**
- * Gives the files of a user's command names inside its work folder.
+ * Renames the files in a user's command, so that every name lies inside the job's work folder.
  *
- * The validator knows session paths only. A relative name stays as it is, and stands for the same file below the
- * user's folder. A file elsewhere, or with a name that ffmpeg would misread (`12:30.mov`), gets another name. The
- * validator's own parsers find the names; list-names.ts and graph-names.ts look inside concat lists and filtergraphs.
+ * This is needed because the validator accepts only relative paths inside one folder, as in a session. Such a path
+ * stays as it is, and stands for the same file below the user's working directory. A file elsewhere, or with a name
+ * that ffmpeg would misread (`12:30.mov`), gets another name. The validator's own parsers find the names; list-names.ts
+ * and graph-names.ts look inside concat lists and filtergraphs.
  */
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

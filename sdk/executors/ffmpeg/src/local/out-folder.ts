@@ -16,8 +16,8 @@ export function requireOutFolder(order: LocalRunOrder): void {
 }
 
 /**
- * Replaces an error with `output_folder` if that folder is missing. An unmount can make any call of a running job fail,
- * with an error for which the watch would blame the video.
+ * Returns an `output_folder` error in place of `error` if the watch's output folder is missing. An unmount can make any
+ * file system call of a running job fail, and the watch would otherwise take that error for a fault of the input video.
  */
 export function explainedByOutFolder(error: unknown, order: LocalRunOrder): unknown {
   const own = outFolderError(order);

@@ -1,7 +1,7 @@
 /**
- * Runs a user's own ffmpeg command with the streams and environment that it would have in the user's shell. ffmpeg
- * reads and writes the sockets of `reelhost run` directly, so a slow reader slows it down as a pipe would. Progress has
- * a descriptor of its own.
+ * Runs a user's own ffmpeg command with the streams and environment that it would have in the user's shell. If its
+ * standard input or output is piped, ffmpeg uses a socket of `reelhost run` directly, so a slow reader slows it down as
+ * a pipe would. ffmpeg writes its progress to a separate file descriptor.
  */
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -84,8 +84,8 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
     vaapiDevice: devices?.vaapiDevice,
     qsvDevice: devices?.qsvDevice,
   };
-  // Add -y for /dev/null, which ffmpeg would ask to overwrite. This is safe, because the work folder has no old
-  // outputs.
+  // Add -y if the command names /dev/null, because ffmpeg would ask before overwriting it. This is safe, because the
+  // work folder has no old outputs.
   const isForced = files.some(({ name }) => name === '/dev/null') && !global.some(({ name }) => name === 'n');
   const notices = verdict.notices.map((message) => ({ code: 'option_replaced', message }));
   if (devices === undefined && files.some(({ options }) => options.some(({ name }) => name === 'hwaccel')))
@@ -221,7 +221,8 @@ function noticesOf({ damage, spool }: CommandLog, unread: Spool): JsonObject[] {
 }
 
 /**
- * Connects to a socket of `reelhost run`. Each accepts one connection, so a restarted job cannot repeat or skip bytes.
+ * Connects to the socket through which `reelhost run` passes its standard input or output. The socket accepts only one
+ * connection, so a restarted job fails instead of repeating or skipping bytes.
  */
 async function openPipe(path: string | undefined): Promise<Socket | undefined> {
   if (path === undefined) return undefined;

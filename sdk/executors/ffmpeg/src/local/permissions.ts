@@ -5,7 +5,7 @@ import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { makeFolder } from '@reelhost/daemon/internal';
 
-/** What decides the permissions of a process's new files. */
+/** The umask and group of the user's process, which decide the permissions of its new files. */
 export interface Creator {
   readonly umask: number;
   readonly gid?: number | undefined;
@@ -13,7 +13,10 @@ export interface Creator {
 
 const SETGID = 0o2000;
 
-/** Runs synchronous file calls under the user's umask. Only the kernel knows whether a default ACL overrides it. */
+/**
+ * Runs synchronous file system calls under the user's umask. The mode of a new file is left to the kernel, because a
+ * folder's default ACL may override the umask.
+ */
 export function withUmask<T>(umask: number, create: () => T): T {
   const own = process.umask(umask);
   try {

@@ -61,8 +61,8 @@ export interface OnePass {
   /** Encodes in the job's own slot. */
   run(): Promise<PresetEnd>;
   /**
-   * Completes the job after a part has encoded it in one piece, which happens if the job had given up its slot. The
-   * output is in the work folder.
+   * Verifies and reports an encode that ran as a single part instead of through `run`, because the job had already
+   * given up its slot. The output is in the work folder.
    */
   validate(encoded: Encoded): Promise<PresetEnd>;
 }
@@ -76,7 +76,8 @@ export interface PresetEnd {
 }
 
 /**
- * Matches HLS and DASH outputs. They are not probed, because they name other files, which ffprobe may not follow here.
+ * Matches HLS and DASH outputs. They are not probed, because a playlist refers to other files, which the validator
+ * would not let ffprobe open.
  */
 const PLAYLIST = /\.(?:m3u8|mpd)$/i;
 /** A preset's programs get no time limit from the executor, because the broker's time limit applies. */

@@ -59,7 +59,8 @@ export function gpuFailure(exitCode: number, log: string, problem: string): Task
 }
 
 /**
- * Returns a hint if the user's own whitelist, and not the sandbox, lacks what ffmpeg refused. Otherwise it returns ''.
+ * Returns a hint if ffmpeg refused a protocol or format because it is missing from the user's own whitelist option,
+ * rather than from the executor's list. Otherwise it returns ''.
  */
 function ownWhitelistFix(log: string, argv: readonly string[]): string {
   const [, formats, protocol] = NOT_ON_WHITELIST.exec(log) ?? [];
@@ -92,8 +93,9 @@ export function refuseTakenOutputs(model: CommandModel, names: LocalNames): void
 }
 
 /**
- * Refuses an output that is an input under another name. The validator misses that for another spelling on some disks
- * that ignore case, and for any other path if the output is a pattern. An image sequence may be rewritten in place.
+ * Refuses an output that is the same file as an input under another name. The validator misses two such cases: a name
+ * in another letter case on some disks that ignore case, and an output pattern that reaches the input by another path.
+ * An image sequence may be rewritten in place.
  * @param outputs absolute paths
  * @throws TaskError argv_not_allowed
  */

@@ -1,6 +1,7 @@
 /**
- * Finds the outputs that a playlist names. Such a segment cannot be renamed to avoid a collision, because the playlist
- * would then play the other file. A variant playlist counts as a segment of its master playlist.
+ * Finds a job's segments, which are the outputs that a playlist names. If a segment's name is taken, it cannot get
+ * another one, because the playlist would then play the file that already has the name. A variant playlist counts as a
+ * segment of its master playlist.
  */
 import { lstat, readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -10,12 +11,15 @@ import type { FinishedFile } from '@reelhost/daemon/local-run';
 import { TaskError } from '@reelhost/sdk';
 import { areHeadersInterchangeable } from './mp4-header.js';
 
-/** A DASH player fills these fields with numbers. */
+/** Matches the template fields in a DASH manifest, such as `$Number%05d$`, which a player replaces with numbers. */
 const DASH_FIELD = /\$(?:RepresentationID|Number|Bandwidth|Time)(?:%0\d+d)?\$/g;
-/** The header of fragmented MP4, such as `init.mp4`, has about 1 KiB for each track. */
+/**
+ * The largest file that is compared as a fragmented MP4 header, such as `init.mp4`. A header has about 1 KiB for each
+ * track.
+ */
 const MAX_HEADER_BYTES = 65_536;
 
-/** @param made the names of all outputs within `folder` */
+/** Returns the outputs that are named in a playlist. `made` lists all outputs in `folder`, including playlists. */
 export async function findSegments(folder: string, made: readonly string[]): Promise<ReadonlySet<string>> {
   const segments = new Set<string>();
   for (const playlist of made.length > 1 ? made : []) {
@@ -77,8 +81,8 @@ export async function refuseTakenSegment(file: FinishedFile): Promise<void> {
 }
 
 /**
- * Whether the existing file plays the same as the new one. Headers may differ in their metadata, which no decoder
- * needs, as those of one camera's clips do with `-c copy`.
+ * Whether the existing file would play the same as the new one: the two are identical, or are MP4 headers that differ
+ * only in metadata that no decoder needs. Clips from one camera give such headers with `-c copy`.
  */
 async function playsAlike({ beside, to, bytes }: FinishedFile): Promise<boolean> {
   if (await haveSameBytes(beside, to)) return true;

@@ -25,7 +25,10 @@ const NAMEABLE_PROTOCOLS: ReadonlySet<string> = new Set(['file', 'pipe', 'concat
  */
 const NOTHING = 'none';
 
-/** Refuses a whitelist of a gateway's job that asks for the network, or for a format that opens other files. */
+/**
+ * For a gateway's job, returns a denial if an input's whitelist names a protocol that is not in NAMEABLE_PROTOCOLS, or
+ * a refused demuxer, such as one that opens other files. The input's own `kind` is allowed.
+ */
 export function wideningDenial(options: readonly GivenOption[], kind: InputKind): Denial | undefined {
   for (const { name, value = '', index } of options) {
     if (!isWhitelist(name)) continue;

@@ -9,7 +9,7 @@ import { type Denial, denial } from './verdict.js';
 
 /** The maximum number of words in an argv. */
 export const MAX_WORDS = 512;
-/** The words allowed per input, if that gives a higher limit than MAX_WORDS. */
+/** An argv may have this many words for each `-i`, if that total is higher than MAX_WORDS. */
 export const WORDS_PER_INPUT = 16;
 /** Longest word in UTF-8 bytes, except for a filtergraph. */
 export const MAX_WORD_BYTES = 65_536;
