@@ -12,7 +12,7 @@ import { type Invocation, readInvocation, USAGE } from './task/options.js';
 import { serveShared } from './task/shared-tasks.js';
 import { TaskProcess } from './task/task-process.js';
 
-/** Runs until a stop signal. `argv` is without node and script. Resolves with the exit code. */
+/** Runs the executor until a stop signal, and resolves with the exit code. `argv` is like `process.argv.slice(2)`. */
 export async function run(argv: readonly string[]): Promise<number> {
   // Ignore SIGUSR1, which some programs send to their parent when they are ready. Node would answer it by opening its
   // debugger to every local user.

@@ -10,8 +10,8 @@ import { MAX_PACKS } from './inputs/input-list.js';
 
 export const JOB_TYPE = 'video.compile';
 /**
- * The suffix that a `waiting` report's detail gets if the job has not started and may move to another host. The stage
- * `waiting` alone does not show that, because a running task can report that stage too.
+ * Ends the `detail` of a job's progress if the job has not started, which tells the sender that it may move the job to
+ * another host. The stage `waiting` alone does not show that, because a running task can report that stage too.
  */
 export const CANNOT_START = '; the task cannot start yet';
 
@@ -56,9 +56,9 @@ export const TaskReply = z.object({
     .object({ type: z.string(), message: z.string(), retryable: z.boolean(), details: z.unknown().optional() })
     .optional(),
   outputs: z.array(Output).max(MAX_OUTPUTS).default([]),
-  /** What the task has written besides its outputs. */
+  /** The files that the task has written or changed besides its outputs. They are not sent back. */
   ignored: z.array(z.string()).default([]),
-  /** Warnings about what the task's sandbox has not kept. `stderr` has the same text. */
+  /** The job's warnings, for example about files that its sandbox has discarded. They also appear in `stderr`. */
   warnings: z.array(z.string()).default([]),
   /** The file with the standard output, if the result does not hold all of it. */
   stdout: SentFile.optional(),
@@ -69,7 +69,7 @@ export type TaskRequest = z.infer<typeof TaskRequest>;
 export type SentFile = z.infer<typeof SentFile>;
 export type TaskReply = z.infer<typeof TaskReply>;
 
-/** Returns the name of the input file on the runner. */
+/** Returns the name that an input file gets on the runner: `input` plus the file's own extension. */
 export function inputName(name: string): string {
   return `input${extensionOf(name)}`;
 }

@@ -1,6 +1,7 @@
 /**
- * Matches an offered text against its `pattern`. A remote sender chooses the text, so this avoids JavaScript's regular
- * expressions, which backtrack. RE2's time is at most the length of the text times the size of the pattern.
+ * Matches a text argument of an offered task against its `pattern` in `offer_args`. It uses RE2, because a remote
+ * sender could choose a text on which JavaScript's regular expressions backtrack for a long time. RE2's time is at most
+ * the length of the text times the size of the pattern.
  */
 import { RE2JS } from 're2js';
 

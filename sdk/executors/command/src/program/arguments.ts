@@ -1,6 +1,6 @@
 /**
- * Fills a command's placeholders. A value never starts an option, and is never expanded as a shell would do. Only a
- * list of input paths can increase the number of arguments.
+ * Fills a command's placeholders. A value is rejected if the program would read it as an option, and is never expanded
+ * as a shell would expand it. Only a list of input paths can increase the number of arguments.
  */
 import { isAbsolute } from 'node:path';
 import { type Placeholder, parseArgument, parseVariable, placeholdersOf } from '@reelhost/daemon/command-task';
@@ -51,8 +51,8 @@ export function fillArguments(
       if (typeof part !== 'string') last = part;
       const text = typeof part === 'string' ? part : textOf(part, values, directory);
       const isAllowed = isAlone && part === last && isAllowedNegative(negatives, last.name, text);
-      // Reject an argument that starts with `-` because of a value, even if an empty value merely exposes literal text.
-      // An earlier `--` is no protection, because wrapper programs consume it.
+      // Reject an argument whose leading `-` comes from a value, or follows an empty value, as in `{prefix}-x`. Do so
+      // even after a `--` argument, because a wrapper program may consume the `--`.
       if (last !== undefined && argument === '' && text.startsWith('-') && !isAllowed) {
         const fix = `write a file as "./-name", or join the value to its option in the command: --option={${last.name}}`;
         throw invalid(last, `would start an argument with "-", which the program reads as an option; ${fix}`);

@@ -1,6 +1,7 @@
 /**
  * Captures a program's output in bounded memory, for `reelhost follow` and for the job's log and outcome. It writes the
- * output files itself, which is much faster than through the broker and continues while the broker is disconnected.
+ * job's saved output to disk itself, because that is much faster than sending it through the broker, and works while
+ * the broker is disconnected.
  */
 import { isUtf8 } from 'node:buffer';
 import { isCommandTask, type OutputStream, OutputWriter, outputDirOf, stateDirOf } from '@reelhost/daemon/internal';
@@ -16,7 +17,10 @@ const FAILURE_TAIL_BYTES = 1_280;
 const LINE_FEED = 10;
 
 export interface CapturedJob extends TaskContext {
-  /** Whether the job's program must wait, because the disk is full and the reader of the step's output is behind. */
+  /**
+   * Whether to stop reading the program's output for now. That is the case if the disk is full and more output would
+   * evict bytes that the step's reader has not passed on yet.
+   */
   readonly mustWait?: () => boolean;
 }
 
@@ -39,8 +43,8 @@ export class Capture {
     this.#warn = job.log.warn;
     const { maxOutputBytes, hostReserveBytes } = job.terms;
     const stateDir = stateDirOf(job.terms);
-    // A step's standard output is the value that its script receives only if the step is a queued command. For a named
-    // task, the script receives the job's result instead.
+    // Apply the size limit for a step's value only to a queued command, whose standard output is the value that the
+    // step's script receives. For a named task, the script receives the job's result instead.
     const maxValueBytes = isCommandTask(job.task) ? job.stepRules?.max_output_bytes : undefined;
     if (stateDir !== undefined && maxOutputBytes !== undefined)
       this.#files = new OutputWriter(outputDirOf(stateDir), job, { maxOutputBytes, maxValueBytes, hostReserveBytes });
@@ -92,8 +96,8 @@ export class Capture {
   }
 
   /**
-   * Returns the output fields of a result. `stdoutBytes` lets a dependent job verify the output files, if it needs
-   * them.
+   * Returns the fields of a job's result that describe its output. If `stdout` is truncated or not UTF-8, they include
+   * `stdoutBytes`, so that a dependent job can check that the saved output is complete.
    */
   result(): JsonObject {
     const { truncated } = this.#stdout;

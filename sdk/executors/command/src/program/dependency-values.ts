@@ -113,7 +113,7 @@ async function* stdoutOf(from: Dependency, wanted: AfterPlaceholder, job: TaskCo
     if (typeof stdout !== 'string') throw invalid(from, wanted, 'is missing: it ran no command; use {after.result}');
     if (isWhole(known ?? null)) return yield Buffer.from(stdout);
   }
-  // Do not read the output files of a run that printed nothing, because they may be those of an earlier attempt.
+  // Do not read the saved output if the last attempt printed nothing, because it may be from an earlier attempt.
   if (outcome.state !== 'completed' && stdout === '') return;
   const stateDir = stateDirOf(job.terms);
   let [isKept, hasGap, bytes] = [false, false, 0];
@@ -124,12 +124,12 @@ async function* stdoutOf(from: Dependency, wanted: AfterPlaceholder, job: TaskCo
     bytes += piece.bytes.length;
     yield piece.bytes;
   }
-  // Missing output files are an error only if the job completed or is known to have printed something. A job that was
-  // stopped before it printed anything has no such files.
+  // Missing saved output is an error only if the dependency completed or is known to have printed something. A job that
+  // was stopped before it printed anything has no saved output.
   if (!isKept && (outcome.state === 'completed' || Boolean(stdout))) throw invalid(from, wanted, 'is no longer kept');
-  // Check completeness by the result's byte count if there is one, and otherwise by the gaps that the output files
-  // record. A power cut, or a removal during this read, truncates the files without recording a gap, and a gap may
-  // affect only standard error.
+  // Check that the saved output is complete by comparing its size with `stdoutBytes`, or without that field by looking
+  // for recorded gaps. The size is more reliable: a power cut, or a removal during this read, truncates the files
+  // without recording a gap, and a recorded gap may affect only standard error.
   const printed = known?.['stdoutBytes'];
   if (typeof printed === 'number' ? bytes !== printed : hasGap)
     throw invalid(from, wanted, 'was not kept in full; pass so much data in a file');

@@ -15,8 +15,8 @@ import type { ChildOutcome } from '@reelhost/session-ops/process/child';
 import type { Launch } from './launch.js';
 
 /**
- * How long a container without `--stop-timeout` gets to save its work. At a cancel, this is the 5 s that the `docker`
- * or `podman` client gets after SIGTERM, plus Docker's default of 10 s.
+ * How long a container without `--stop-timeout` gets in total to save its work. When a job is cancelled, this time
+ * consists of the 5 s that the `docker` or `podman` client gets after SIGTERM, and then Docker's default of 10 s.
  */
 const SAVE_SEC = 15;
 
@@ -34,17 +34,17 @@ export async function withContainer<Outcome extends ChildOutcome>(
   const id = job.stepRules?.stable_id ?? job.jobId;
   const container = containerRunOf(launch, { stateDir: stateDirOf(job.terms), kind: 'job', id });
   if (container === undefined) return run(launch.argv);
-  // Give the container all of SAVE_SEC in stop requests that may come before the client program has had its 5 s to
-  // exit.
+  // `early` replaces Docker's default stop timeout with SAVE_SEC. It is for stop requests that do not follow the 5 s
+  // wait for the `docker` or `podman` client, so that the container gets the same total time.
   const early = { ...container, defaultStopSec: SAVE_SEC };
-  // `detach` ends the wait for the container when the task stops, because a stopping task has a time limit. That
-  // applies even if the job was cancelled earlier.
+  // `detach` ends the wait for the container, because a stopping task has a time limit. It fires once the job is
+  // aborted and its task is stopping, even if the abort came from an earlier cancel.
   const detach = new AbortController();
   const onAbort = (): void => {
     if (job.signal.aborted && (taskStopping?.aborted || job.reason === 'stopping')) detach.abort();
   };
-  // Start the container's stop timeout at once, because a stopping task's time limit may end this process before the
-  // `docker` or `podman` client has exited.
+  // Start the container's stop timeout as soon as `detach` fires, because a stopping task's time limit may end this
+  // process before the `docker` or `podman` client has exited.
   detach.signal.addEventListener('abort', () => startStopTimeout(early));
   onAbort();
   for (const signal of [job.signal, taskStopping]) signal?.addEventListener('abort', onAbort);
@@ -55,8 +55,8 @@ export async function withContainer<Outcome extends ChildOutcome>(
     const onWait = (): void => job.log.info('waiting for its container to stop');
     const options = { detach: detach.signal, clientMs: outcome.durationMs, onWait };
     const warning = await stopContainer(detach.signal.aborted ? early : container, options);
-    // Do not warn if the task is stopping and the client program obeyed SIGTERM, because it normally exits with its
-    // container.
+    // Do not warn if the task is stopping and the `docker` or `podman` client exited without SIGKILL, because the
+    // client's exit normally means that its container has stopped.
     const isOrderlyStop = detach.signal.aborted && outcome.killedAfterMs === undefined;
     if (warning !== undefined && !isOrderlyStop) job.log.warn(`the job has ended, but ${warning}`);
     return outcome;
@@ -79,7 +79,8 @@ async function stopEarlier(
       progress({ stage: 'container', detail: 'waiting for the previous attempt to stop', held: true });
   };
   const warning = await stopContainer(container, { detach, onWait });
-  // If there was no wait, no container was found. The command itself will report a missing client or container engine.
+  // Report nothing if no running container had to be waited for. If `docker`, `podman` or the container engine is
+  // missing, the job's own command will report that.
   if (!hasWaited || job.signal.aborted) return;
   progress({ stage: 'container' });
   if (warning !== undefined) job.log.warn(`the previous attempt has ended, but ${warning}`);

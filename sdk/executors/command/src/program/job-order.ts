@@ -1,6 +1,6 @@
 /**
- * Reads the order that the owner has stored for a job. It trusts only the job's id, because anybody may have sent the
- * rest.
+ * Reads the order that the owner has stored for a job. It finds the order by the job's id and takes nothing from the
+ * job's arguments, because anybody may have sent those.
  */
 import {
   hasCommandOrder,
@@ -35,8 +35,8 @@ export function orderOf({ task, jobId, terms }: TaskContext): JobOrder | undefin
 }
 
 /**
- * Returns the environment variables of a job's order, except those that are templates. They are added to `base`, but a
- * queued command gets only the order's variables.
+ * Returns `base` with the order's environment variables added, except those that are templates. For a queued command
+ * `base` is ignored, so the command gets only the order's variables.
  */
 export function orderedVariables(base: Readonly<Record<string, string>>, order: JobOrder): Record<string, string> {
   const all = Object.entries({ ...(order.command === undefined && base), ...order.inherited, ...order.named });

@@ -16,7 +16,10 @@ type Variables = Readonly<Record<string, string>>;
 
 const UNIT_VARIABLE = 'REELHOST_USES_';
 
-/** Returns the values of the job's placeholders in `templates`, by name. @throws TaskError `invalid_args` */
+/**
+ * Returns the values of the `{uses.…}` and `{after.…}` placeholders in `templates`, by name.
+ * @throws TaskError `invalid_args`
+ */
 export async function jobValues(templates: readonly string[], job: TaskContext): Promise<Values> {
   const names = jobPlaceholdersOf(templates);
   if (names.length === 0) return {};
@@ -35,7 +38,8 @@ export async function jobValues(templates: readonly string[], job: TaskContext):
 }
 
 /**
- * Yields a task's `stdin` from the numbered dependency, or else from all dependencies in order.
+ * Yields the standard input that a task's `stdin` placeholder asks for. If the placeholder has a number, as in
+ * `{after.2.stdout}`, the bytes come from that dependency, and otherwise from all dependencies in order.
  * @throws TaskError `invalid_args`
  */
 export async function* dependencyInput(wanted: AfterPlaceholder, job: TaskContext): AsyncGenerator<Uint8Array> {

@@ -2,8 +2,8 @@ import { outputDirOf, stateDirOf, writeJobWarnings } from '@reelhost/daemon/inte
 import { redactLine, type TaskContext } from '@reelhost/sdk';
 
 /**
- * Stores a successful job's warnings for `wait` and `watch`. The caller must already have written them to the job's
- * output.
+ * Stores a successful job's warnings, so that `reelhost wait` and `reelhost watch` can show them. The caller must
+ * already have written them to the job's output.
  */
 export function keepWarnings({ jobId, terms }: TaskContext, warnings: readonly string[]): void {
   const stateDir = stateDirOf(terms);

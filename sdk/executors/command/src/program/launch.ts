@@ -30,11 +30,11 @@ export interface CommandTemplate {
    * process that serves several tasks changes its own directory.
    */
   readonly startDir: string;
-  /** The key `inputs`: the arguments whose values are paths that the program reads. */
+  /** The task's `inputs` setting: the names of the arguments whose values are paths that the program reads. */
   readonly inputs: readonly string[];
   /** Templates of the files to flush. If undefined, whole file systems are flushed. */
   readonly outputs: readonly string[] | undefined;
-  /** Templates of variables, by name. */
+  /** The templates of environment variables, by the variable's name. */
   readonly variables: Readonly<Record<string, string>>;
   readonly stdin: AfterPlaceholder | undefined;
   readonly sandbox: TaskSandbox | undefined;
@@ -80,7 +80,8 @@ export async function launchOf(task: CommandTemplate, env: Launch['env'], job: T
   const { cwd } = start;
   const given = order === undefined ? env : orderedVariables(env, order);
   const variables = await jobEnvironment(given, variableTemplates(task, order), job, job.cwd ?? cwd);
-  // Keep the submitter's PWD if it names the same directory, because it preserves the links in the user's path.
+  // Keep the submitter's PWD if it names the same directory as `cwd`, so that the program sees the path as the user
+  // wrote it, with its symbolic links unresolved.
   const logical = (order?.command && variables['PWD']) ?? cwd;
   const isSame =
     logical !== cwd &&

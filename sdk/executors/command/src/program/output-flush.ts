@@ -20,15 +20,15 @@ export interface FinishedRun {
  */
 const SHOWN_AFTER_MS = 1_000;
 /**
- * How long a flush may go on after a stop or timeout, so that a finished program's work is not wasted. The SDK gives a
- * stopping handler 3 s.
+ * How long a flush may continue after the job is stopped or times out, so that a finished program's work is not wasted.
+ * It is less than the 3 s for which a stopping executor waits for its handlers.
  */
 const ABORT_GRACE_MS = 2_000;
 
 /**
  * A shell script that flushes a file's data, and each parent folder in which the program could have created an entry.
- * If the path has links, it flushes the real path's parents too. Without `-d`, the `sync` of uutils would flush all
- * file systems and report no error.
+ * If the path has links, it flushes the real path's parents too. It passes `-d`, because without that option the `sync`
+ * of uutils (the Rust coreutils) would flush all file systems and report no error.
  */
 const FLUSH_FILE = `
 [ -e "$1" ] || exit 10
@@ -50,7 +50,10 @@ const OUTPUT_PROBLEMS: Readonly<Record<number, string>> = { 10: 'ENOENT', 11: 'E
 const NEEDS_FILE_SYSTEM = 12;
 /** A shell reports the signal N as this exit code plus N. */
 const SIGNALLED = 128;
-/** What `sync` says where a file system cannot flush single files or folders, in the words of glibc, musl and uutils. */
+/**
+ * Matches the errors that `sync` prints if a file system cannot flush single files or folders. It covers the wordings
+ * of glibc, musl and uutils.
+ */
 const NOT_FLUSHABLE =
   /(?:Invalid (?:argument|input)|not (?:supported|implemented|permitted)|Permission denied|Bad file descriptor)$/i;
 
@@ -76,8 +79,8 @@ export async function flushRun(finished: FinishedRun, job: TaskContext, scripts:
 }
 
 /**
- * Returns the outputs to flush. An offered task's op flushes the files in its session one by one, so such a job flushes
- * only the outputs that are declared outside the sessions.
+ * Returns the outputs to flush. For a job of an offered task, these are only the declared outputs outside the session
+ * directories, because the task's op itself flushes the files in its session.
  */
 function outputsToFlush({ outputs }: FinishedRun, { stepRules, terms }: TaskContext): FinishedRun['outputs'] {
   if (stepRules?.session_flushed !== true) return outputs;
@@ -103,7 +106,8 @@ async function flush(
       warn(`the output ${path} cannot be flushed (${problem}), so its whole file system is flushed instead`);
       others.push(path, ...words);
     } else if (exitCode === null || exitCode > SIGNALLED) {
-      // A shutdown has killed the script but not the job, so flush the file system instead.
+      // A signal, for example from a shutdown, has killed the script. The job goes on, so flush the output's whole file
+      // system instead.
       others.push(path);
     } else if (exitCode === NEEDS_FILE_SYSTEM || stderr.split('\n').every((line) => NOT_FLUSHABLE.test(line)))
       others.push(path);

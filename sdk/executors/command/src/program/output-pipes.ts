@@ -1,7 +1,9 @@
 /**
- * Provides real pipes for a program's output. Node gives children sockets, on which Linux cannot open `/dev/stdout` and
- * `/dev/stderr`, as many scripts and tools do. Node has no `pipe(2)`, so these are FIFOs that are unlinked at once.
- * Creating a FIFO takes a process, so later jobs reopen it through /proc. macOS can open those names on a socket too.
+ * Provides real pipes for a program's output. Node gives a child sockets instead, and then `/dev/stdout` and
+ * `/dev/stderr`, which many scripts and tools use, cannot be opened on Linux. macOS has no such problem.
+ *
+ * Node has no `pipe(2)`, so the pipes are FIFOs that are unlinked at once. Creating a FIFO means running `mkfifo`, so
+ * the FIFOs are pooled, and later jobs reopen them through /proc.
  */
 import { execFile } from 'node:child_process';
 import { closeSync, constants, openSync } from 'node:fs';
@@ -13,7 +15,10 @@ import { promisify } from 'node:util';
 import { systemPath } from '@reelhost/daemon/internal';
 import { socketPair } from './socket-pair.js';
 
-/** How long to wait for a pipe to close, because a process that escaped the tree may keep it open. */
+/**
+ * How long to wait for a pipe to close after the program has ended. The wait is limited, because a process that has
+ * escaped the job's process tree may keep the pipe open.
+ */
 const DRAIN_MS = 1_500;
 const WAIT_POLL_MS = 10;
 /** Linux's flag for a descriptor that only names a file. It is neither a reader nor a writer of the FIFO. */
@@ -31,7 +36,7 @@ type Reader = (chunk: Buffer) => void;
 type MustWait = (() => boolean) | undefined;
 
 export class PipePool {
-  /** FIFOs that no process has open. */
+  /** The O_PATH descriptors of the pooled FIFOs that have no reader or writer, and so can be reused. */
   readonly #free: number[] = [];
 
   /**

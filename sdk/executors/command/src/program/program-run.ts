@@ -1,4 +1,4 @@
-/** Runs the program of a job at the task's priority, and suspends it while the host may not work. */
+/** Runs the program of a job at the task's priority, and suspends it when `pause --now` or a `[guest]` rule says so. */
 import { basename } from 'node:path';
 import type { TaskContext } from '@reelhost/sdk';
 import { endedByStopSignal, interruptIfStopping } from '@reelhost/sdk/internal';
@@ -49,9 +49,12 @@ export interface Enclosure {
 }
 
 const KILL_AFTER_MS = 5_000;
-/** The delay before SIGKILL when the task stops. The SDK gives a handler only 3 s after the executor's grace period. */
+/**
+ * The time from SIGTERM to SIGKILL when the task stops. It is short, because the SDK waits only 3 s for a handler once
+ * the executor's grace period has ended.
+ */
 const KILL_AFTER_STOPPING_MS = 2_000;
-/** How long the processes that a program leaves behind may go on, such as the `xz` of `> >(xz > out.xz)`. */
+/** How long a program's remaining processes, such as the `xz` of `> >(xz > out.xz)`, may run after it has exited. */
 const LEFTOVER_GRACE_MS = 5_000;
 const MAX_NAMES_SHOWN = 10;
 
@@ -72,8 +75,8 @@ export async function runProgram(
 ): Promise<ProgramOutcome> {
   const run = (argv: Launch['argv'], containerDetach?: AbortSignal): Promise<ProgramOutcome> =>
     runProcess(host, job, progress, { ...launch, argv }, readers, enclosure, containerDetach);
-  // Manage no container for a sandboxed job, because stopping a container would run the job's `docker` or `podman`
-  // again, outside the sandbox.
+  // Skip the container handling for a sandboxed job, because stopping a container would run the job's `docker` or
+  // `podman` again, outside the sandbox.
   return enclosure.wrap === undefined ? withContainer(launch, job, progress, host.stopping, run) : run(launch.argv);
 }
 
@@ -119,9 +122,9 @@ async function runProcess(
     marker: host.nextMarker(),
     stdio: { stdin: stdin?.fd, outputs: stdout && [stdout.descriptor, (stderr ?? stdout).descriptor] },
     signal: job.signal,
-    // Spare Podman's container and its monitor process, which are in the process tree, because killing them would
-    // defeat `-d`, `--stop-timeout` and `--rm`. When the task stops they must be killed after all, because Podman has
-    // no daemon, and a service manager would kill `podman stop`.
+    // Do not kill Podman's container and its monitor process, although they are in the process tree, because that would
+    // defeat `-d`, `--stop-timeout` and `--rm`. Do kill them when the task stops: a service manager would kill
+    // `podman stop` before it has finished, and Podman has no daemon that could complete the stop.
     sparesDaemonsUntil: containerDetach,
     // If this process crashes, the guard sends SIGTERM to a `docker` client, because only the client can pass it on to
     // the container. Podman is excluded, because its container may die with its client in the middle of a save.
@@ -148,8 +151,8 @@ async function runProcess(
       endWatch = watch?.(tree, () => stop('bound'));
       endStopSignal = host.stopSignal?.register(pid, tree, (signal) => {
         hasStopSignal = true;
-        // The program is now saving its work, so register it again without the SIGTERM that the guard would send at a
-        // crash.
+        // Register the program with the guard again, this time without `terminatesAtCrash`. The program is now saving
+        // its work, and a SIGTERM after a crash of this process could interrupt that.
         host.guardian.watch(pid, tree.marker);
         job.log.info(`sent ${signal} to ${basename(launch.program)}, because its task is stopping (stop_signal)`);
         host.hold.exempt(tree);
@@ -184,7 +187,8 @@ async function runProcess(
   if (code !== undefined) return { kind: 'not_started', code, message: firstWords, warnings: [] };
   const warnings = warningsOf(basename(launch.program), outcome, isRead);
   for (const warning of warnings) job.log.warn(warning);
-  // Do not trust the exit code after a stop signal, because a program can answer that signal with any code.
+  // If the executor is stopping and the program may have received a stop signal, report the run as aborted whatever its
+  // exit code, because a program can answer that signal with any code.
   const isCutShort = hasStopSignal || mayHaveMetShutdown(host, launch, outcome);
   if (!isCutShort || !(await interruptIfStopping(job.signal))) return { ...outcome, warnings };
   return { ...outcome, stopped: 'aborted', warnings };

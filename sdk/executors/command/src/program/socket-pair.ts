@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 /**
- * The longest temporary folder that leaves space for the socket's name, because a socket's path has at most 103 bytes
- * on macOS.
+ * The maximum length of the temporary folder's path, above which `/tmp` is used instead. It leaves space for the
+ * socket's name, because a socket's path has at most 103 bytes on macOS.
  */
 const MAX_TMPDIR_BYTES = 70;
 

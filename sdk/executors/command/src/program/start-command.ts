@@ -1,7 +1,7 @@
 /**
- * Builds the command line that starts a job's program. Node blocks until a child has entered its directory and loaded
- * its program, which on a hung mount would stop all tasks. So the `env` command enters the directory and loads the
- * program instead, if it supports `-C`.
+ * Builds the command line that starts a job's program. If `env` supports `-C`, Node starts `env`, which then enters the
+ * working directory and loads the program. Node itself would block during those two steps, so a hung mount would stall
+ * all tasks of this process.
  */
 import { NICE, niced, runScript } from '@reelhost/daemon/internal';
 import type { Priority } from '@reelhost/session-ops/process/kernel-limits';
@@ -20,7 +20,8 @@ const ENV = '/usr/bin/env';
 /** The exit codes with which `env` and `nice` say that they cannot start the program, and the error code for each. */
 const FAILURES: Readonly<Record<number, string>> = { 125: NO_DIRECTORY, 126: 'EACCES', 127: 'ENOENT' };
 /**
- * Matches the start of an error of `env` or `nice`. Older GNU coreutils print their path, and all others their name.
+ * Matches the start of an error message of `env` or `nice`. In older GNU coreutils the message starts with the tool's
+ * path, and elsewhere with its name.
  */
 const WRAPPER_PREFIX = /^(?:\/\S*\/)?(?:env|nice): /;
 
@@ -37,9 +38,9 @@ export async function startCommand(
 ): Promise<StartCommand | undefined> {
   const entering = await enteringCommand(launch, signal);
   if (entering === undefined) return undefined;
-  // Add `nice` only if this process has a higher priority than the job, as it may when it also serves another task.
-  // `nice` runs before `env`, because the `nice` of uutils does not name a program that fails to start, and leaves
-  // SIGPIPE ignored.
+  // `niced` adds `nice` only if this process has a higher priority than the job, as it may when it also serves another
+  // task. `nice` starts `env` and not the program, because the `nice` of uutils (the Rust coreutils) would leave
+  // SIGPIPE ignored, and would not name the program in its error if the start failed.
   const [program, argv] =
     priority === undefined ? [entering.program, entering.argv] : niced(entering.program, entering.argv, priority);
   return { program, argv, cwd: entering.cwd, isNiced: argv !== entering.argv };
@@ -70,7 +71,8 @@ export function startFailure({ program, cwd }: Launch, exitCode: number, stderr:
   // in a `#!` line.
   const name = code === NO_DIRECTORY ? cwd : program;
   const isOurs = WRAPPER_PREFIX.test(stderr);
-  // Compare only the plain start of the name, because the message may escape other characters, depending on the locale.
+  // Compare the name only up to its first special character, because the message may escape such characters, depending
+  // on the locale.
   const plainStart = /^[\w./ =+-]*/.exec(name)?.[0] ?? '';
   const [line = ''] = stderr.split('\n');
   return isOurs && program !== ENV && hasWholeName(line, plainStart) ? code : undefined;

@@ -7,7 +7,10 @@ export const HEAD_LINES = 500;
 /** How many of a program's last lines, beyond the first HEAD_LINES, are logged when it ends. */
 export const TAIL_LINES = 100;
 export const MAX_LINE_CHARACTERS = 1_000;
-/** A program that has written and erased this many lines, as a progress bar does, also counts as noisy. */
+/**
+ * Once a program has written and erased this many lines, as a progress bar does, `#skipMiddle` drops lines even if
+ * fewer than HEAD_LINES have been logged.
+ */
 const MAX_WIPED_LINES = 5_000;
 const LINE_FEED = 10;
 const CARRIAGE_RETURN = 13;
@@ -33,7 +36,10 @@ export class StderrLog {
     return printable(this.#latest).trim();
   }
 
-  /** Processes a chunk. Blank lines and carriage returns are skipped in bulk, because all tasks share this thread. */
+  /**
+   * Processes a chunk of output. It skips runs of blank lines and carriage returns at once, so that they cannot stall
+   * the thread that all tasks share.
+   */
   feed(chunk: Buffer): void {
     const text = this.#decoder.write(this.#skipMiddle(chunk));
     let at = 0;
@@ -54,8 +60,8 @@ export class StderrLog {
   }
 
   /**
-   * Drops and counts the lines that can be among neither the first nor the last lines that are logged. Decoding them
-   * would slow a noisy program down.
+   * Once the program has printed many lines, returns only the last TAIL_LINES lines of `chunk`, and merely counts the
+   * earlier ones. Decoding lines that are not logged would slow a noisy program down.
    */
   #skipMiddle(chunk: Buffer): Buffer {
     if (this.#lines < HEAD_LINES && this.#wiped < MAX_WIPED_LINES) return chunk;
@@ -70,8 +76,8 @@ export class StderrLog {
   }
 
   /**
-   * Adds text without a line feed. Trailing white space is written separately, so that it cannot hide the latest
-   * status.
+   * Adds `text`, which has no line feed, to the current line. The visible text is processed before its trailing white
+   * space, so that `latest` records it even if a carriage return and spaces then erase the line.
    */
   #add(text: string): void {
     const visible = text.trimEnd();

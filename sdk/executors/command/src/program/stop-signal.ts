@@ -27,7 +27,8 @@ export class StopSignal {
   register(pid: number, tree: ProcessTree, onSent: (signal: NodeJS.Signals) => void): () => void {
     const mark = processMark(pid);
     const send = (): void => {
-      // Skip a program that a cancel or timeout has signalled already, and one that has exited, which keeps its result.
+      // Skip a program that a cancel or timeout has signalled already. Also skip one that has exited, so that its job
+      // keeps its result and does not count as interrupted.
       if (tree.isTerminating === true || hasProcessEnded(pid, mark)) return;
       if (kill(pid, this.#signal)) onSent(this.#signal);
     };

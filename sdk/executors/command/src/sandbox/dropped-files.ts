@@ -9,7 +9,10 @@ import { namesWritten } from './named-inputs.js';
 import type { SandboxStart } from './sandbox-start.js';
 
 export class DroppedFiles {
-  /** The folders in memory where a program is likely to put a result, with the prefix that names them in a warning. */
+  /**
+   * Maps each in-memory folder where a program is likely to put a result to the prefix, such as `./`, that a warning
+   * puts before the names of its files.
+   */
   readonly #likely = new Map<string, string>();
 
   /** `layout` must already have all its mounts, and all paths must be real paths. */
@@ -81,8 +84,8 @@ export class DroppedFiles {
 }
 
 /**
- * Whether an entry is or contains a file, without following links. Losing an empty folder such as `~/Downloads` is
- * harmless.
+ * Whether an entry is or contains a file, without following links. It lets the caller skip empty folders, such as a new
+ * `~/Downloads`, whose loss is harmless.
  */
 async function holdsFile(folder: string, entry: Dirent): Promise<boolean> {
   if (!entry.isDirectory()) return true;

@@ -1,8 +1,10 @@
 /**
- * Makes a readable folder's entries visible again where the sandbox has mounted the staging folder (the stand-in) over
- * that folder. The program gets private copies of the entries, and read-only mounts of those that cannot be copied.
+ * Makes the existing entries of the output folder visible again, if the task may read that folder. The sandbox mounts
+ * the staging folder (`standIn`) over the output folder, which hides them. The program gets private copies of the
+ * entries, and read-only mounts of those that cannot be copied.
+ *
  * Entries that are named like outputs stay hidden, because programs such as ffmpeg and mkdir refuse to overwrite them.
- * A program can succeed without a hidden file, so the job warns of such files.
+ * The job warns of entries that stayed hidden, because a program may succeed even though it missed one.
  */
 import { createReadStream, type Dirent } from 'node:fs';
 import { readdir, readlink } from 'node:fs/promises';
@@ -19,8 +21,9 @@ import { isCovered, PrivateCopies } from './private-copies.js';
 const MAX_MOUNTED_ENTRIES = 500;
 /**
  * Matches the statistics files of x264 and x265. If such a file was not copied, for example because it is too large,
- * the program sees it as a link. Nothing can be renamed over a mount, so x264 would succeed but keep the old file.
- * Other files are mounted, because tar and cp -a would store a link without its data.
+ * the program gets a link to it instead of a mount. The encoder renames a new file over the old one, which is
+ * impossible with a mount, so x264 would succeed but keep the old file. Other files are mounted, because tar and cp -a
+ * would store a link without its data.
  */
 const ENCODER_STATISTICS = /\.(?:mb|cu)tree$/;
 const SQLITE_HEADER = 'SQLite format 3\0';
@@ -28,7 +31,7 @@ const ADVICE = 'choose another folder for out';
 
 /** Describes a folder that the staging folder hides in the sandbox. All paths are real paths. */
 export interface CoverRequest {
-  /** The folder that the sandbox may read, and that is or contains the folder which the staging folder hides. */
+  /** The host folder that the task may read, and that is or contains the output folder. */
   readonly grant: string;
   /** What the name of an output begins with. */
   readonly out: string;
@@ -49,8 +52,8 @@ export class FolderCover {
    */
   static async open(view: JobView, standIn: StandIn, request: CoverRequest): Promise<FolderCover> {
     const { folder } = standIn;
-    // If the folder only collects results, leave it empty in the sandbox, so that a script's `*.txt` finds no other
-    // job's files.
+    // Leave the output folder empty in the sandbox, so that a script's `*.txt` finds no other job's files, unless the
+    // program is likely to read there. That is so if the folder is `grant`, or holds the working directory or `file`.
     const isRead = [request.grant, ...basesOf(request)].some((base) => isWithin(base, folder));
     const listing = isRead ? await readdir(standIn.to, { withFileTypes: true }) : [];
     const entries = listing.filter(({ name }) => isCovered(view.layout, folder, name));
@@ -86,8 +89,8 @@ export class FolderCover {
     const { folder, from } = this.standIn;
     const written = new Set([...(await readdir(from)), ...scratch]);
     for (const name of written) {
-      // Look for an empty output in place of a hidden file, because SQLite leaves an empty file where it finds no
-      // database.
+      // Look for an empty output that has the name of a hidden file. SQLite creates an empty file if it cannot see a
+      // database, and that file must not replace the real one.
       const isEmptied = this.hidden.has(name) && (await entryAt(`${from}/${name}`))?.size === 0;
       if (isEmptied && (await isDatabase(`${folder}/${name}`))) {
         const problem = `an empty output cannot replace the database ${folder}/${name}, which the sandbox hides beside out`;

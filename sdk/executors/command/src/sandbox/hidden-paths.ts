@@ -9,14 +9,14 @@ const MAX_SHOWN = 8;
 const WITHIN_MS = 2_000;
 const ABSOLUTE_PATH = /(?<![\w./:])\/[\w.@+~-][\w./@+~-]{0,500}(?<![./])/g;
 /**
- * Matches the messages in which shells and `env` name a program that they cannot start, even if only its interpreter is
- * missing.
+ * Matches the program's name in a message by which a shell or `env` says that it cannot start that program. The cause
+ * may also be a missing interpreter.
  */
 const UNSTARTED =
   /(?<![\w./@+-])[\w./@+-]{1,500}(?=['’]?: (?:(?:command )?not found|cannot execute|bad interpreter|No such))/g;
 /**
- * A shell script that accesses the paths before this process does, because a remote sender may have chosen a path on a
- * hung mount.
+ * A shell script that accesses the paths before this process does, so that a hung mount blocks only the script. A
+ * remote sender may have chosen a path on such a mount.
  */
 const TOUCH = 'search=$1; shift; for path do [ -e "$path" ]; PATH=$search command -v -- "$path"; done; :';
 
@@ -26,7 +26,7 @@ export interface SearchContext {
   readonly path: string;
   /** The real path of the home folder. */
   readonly home: string;
-  /** The folder with the inputs of a job from a fleet, all of which the program sees. */
+  /** The folder with the inputs of a job from a fleet. Paths in it are skipped, because the sandbox hides none. */
   readonly copy: string | undefined;
 }
 

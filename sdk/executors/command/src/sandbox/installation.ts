@@ -1,7 +1,7 @@
 /**
- * Finds what a program needs to start: it follows `PATH`, each link and each `#!` line. If a file on that way lies in a
- * folder `PREFIX/bin`, the program also needs the programs, libraries and data in `PREFIX`. This makes venvs, conda and
- * nvm work.
+ * Finds the files that a program needs to start, by following `PATH`, each link and each `#!` line. If one of these
+ * files lies in a folder `PREFIX/bin`, the program also needs the programs, libraries and data in `PREFIX`. This makes
+ * venvs, conda and nvm work in the sandbox.
  */
 import { access, constants, open } from 'node:fs/promises';
 import { basename, dirname, isAbsolute } from 'node:path';
@@ -53,8 +53,8 @@ export async function installationOf(program: string, path: string, home: string
       const isVenv = parts.some(({ real }) => real === `${prefix}/pyvenv.cfg`);
       if (isVenv) needs.push(prefix);
       else if (kind !== 'link') needs.push(...parts.map(({ real }) => real));
-      // Add the venv's Python too, because pip's launchers are shell scripts that start it if the venv's path is long
-      // or has a space.
+      // Add the venv's Python too, because a `#!` line may not name it. If the venv's path is long or has a space, pip
+      // writes its launchers as shell scripts that start Python.
       if (isVenv) programs.add(`${folder}/python`);
     }
   }
@@ -72,8 +72,8 @@ async function find(program: string, path: string): Promise<Route | undefined> {
       () => true,
       () => false,
     );
-    // A program that is named by its path is mounted even if it is not executable, so that it fails for the true
-    // reason.
+    // Accept a program that is named by its path even if it is not executable, so that it is mounted and its start
+    // fails with "permission denied" instead of "not found".
     const route = isRunnable || candidate === program ? await routeOf(candidate) : undefined;
     if (route?.stats.isFile()) return route;
   }

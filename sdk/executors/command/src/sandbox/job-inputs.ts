@@ -7,7 +7,7 @@ import { checkInputs, type NamedInputs, type StartFolders, showNamedInputs } fro
 
 export interface ShownInputs extends StartFolders {
   readonly guard: InputGuard;
-  /** The real path of a single `file`. */
+  /** The real path of the job's `file` argument. Set only for a task without `inputs`. */
   readonly file?: string | undefined;
 }
 
@@ -29,7 +29,7 @@ export async function showInputs(
       return { ...folders, guard: await checkInputs(files.named, options.cwd, files.out?.path, job) };
     }
     case 'fleetCopy':
-      // The sender has already checked these inputs.
+      // Skip `checkInputs`, because the sender has already checked these inputs.
       await view.addCopy(files.folder);
       return { ...(await showNamedInputs(view, { ...options, paths })), guard: paths[0] ?? '' };
   }

@@ -14,7 +14,7 @@ import type { Layout } from './layout.js';
 import { type Pruned, prune } from './stand-in.js';
 
 export interface Committed extends Pruned {
-  /** The folder in the sandbox that contained the names in `ignored`. */
+  /** The path at which the program saw the staging folder. The names in `ignored` are relative to it. */
   readonly folder: string;
   /** What the program has written into the sandbox's private copies of the output folder's subfolders. */
   readonly strays: readonly string[];

@@ -38,8 +38,8 @@ import { makeFontsWritable } from './writable-fonts.js';
 const KERNEL_PROCESS_FACTOR = 2;
 const SPARE_PROCESSES = 16;
 /**
- * A shell script that accesses the paths before this process does, because on a hung mount a system call of this
- * process would block other jobs.
+ * A shell script that accesses the paths before this process does, so that a hung mount blocks only the script. A
+ * blocked system call in this process would stall other jobs.
  */
 const TOUCH = 'PATH=$1 command -v -- "$2"; shift 2; for path do [ -e "$path" ]; done; :';
 
@@ -153,7 +153,8 @@ export class JobSandbox {
   }
 
   /**
-   * Whether the program has not started and a file to be mounted has been replaced, so that a new sandbox may succeed.
+   * Whether it is worth building the sandbox again: the program has not started, and a file that was to be mounted has
+   * been replaced, moved or removed.
    */
   async isOutdated(): Promise<boolean> {
     return !this.isBuilt && (await this.parts.view.isOutdated());
@@ -198,9 +199,10 @@ export class JobSandbox {
     return surveyOf(this.parts.common, this.parts.env['PATH'] ?? '');
   }
 
-  /** Returns what the error of a failed program says about its sandbox. */
+  /** Returns a note for a failed program's error, which says that it ran in a sandbox and what may have limited it. */
   describe(stderr: string): string {
-    // Check the message too, because many programs remove their temporary files before they exit.
+    // Look for the disk-full message as well as measuring the in-memory files, because many programs remove their
+    // temporary files before they exit.
     if (this.#start.fileBytes() >= this.request.limits.memoryBytes || stderr.includes('No space left on device'))
       return "it ran in a sandbox, where files in /tmp and the home count towards the task's max_memory_gib";
     const [folder] = this.parts.inputs.readOnly;
@@ -216,7 +218,8 @@ export class JobSandbox {
 }
 
 /**
- * Returns a check of whether the job may follow links, which a watch's job may not. It asks the broker at most once.
+ * Returns a function that says whether the job's paths may contain links. They may not if a watch has submitted the
+ * job. The function asks the broker at most once.
  */
 function linkRuleOf({ host, job }: SandboxRequest): () => Promise<boolean> {
   let isWatched: Promise<boolean> | undefined;

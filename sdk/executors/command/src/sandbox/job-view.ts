@@ -15,11 +15,12 @@ import type { MemoryFolder } from './task-view.js';
 
 /** Linux's flag for a descriptor that only names a file. */
 const O_PATH = 0o10000000;
-/** A file that the program sees as a link is mounted read-only below this folder, under its own path. */
+/** The folder in the sandbox below which `showBehindLink` mounts the links' targets, each under its host path. */
 export const ORIGINALS = '/reelhost/originals';
 
 /**
- * The mounted staging folder. `from` and `to` go through descriptors, so no rename in the folder of `out` breaks them.
+ * The mounted staging folder. `from` and `to` are paths in `/proc/self/fd`, so they stay valid whatever is renamed in
+ * the folder of `out`.
  */
 export interface StandIn extends Places {
   /** The real path of the staging folder when the job started. */
@@ -39,7 +40,8 @@ export class JobView {
 
   /**
    * Mounts a single input file in the sandbox.
-   * @param mayFollowLinks false for a file that a watch has found, because its path had no link when the watch found it
+   * @param mayFollowLinks false for a file that a watch has found. Its path had no link then, so any link in it has
+   * been put there since.
    * @returns the file's real path
    * @throws TaskError `invalid_args`
    */
@@ -92,7 +94,8 @@ export class JobView {
 
   /**
    * Mounts the staging folder `standIn` in place of the folder of `out`.
-   * @param mayFollowLinks false for the results of a watch, whose folder had no link in its path
+   * @param mayFollowLinks false for a watch's job. The path of its output folder had no link, so any link in it has
+   * been put there since.
    * @param at a different mount point for the staging folder
    * @throws TaskError `invalid_args`, `output_blocked`
    */
@@ -148,7 +151,10 @@ export class JobView {
     await Promise.all([...this.handles.splice(0), this.#outFolder].map((handle) => handle?.close()));
   }
 
-  /** Mounts the file that is at `source` now. @returns undefined if that path now contains a link */
+  /**
+   * Opens `source` and mounts the open file at `path`, so that the file cannot be swapped before the sandbox starts.
+   * @returns undefined if `source` now contains a link, or `mustBeFile` is set and it is not a regular file
+   */
   async #pin(source: string, path: string, kind: MountKind, mustBeFile: boolean): Promise<FileHandle | undefined> {
     const handle = await openExactly(source, mustBeFile);
     if (handle === undefined) return undefined;
@@ -159,7 +165,10 @@ export class JobView {
   }
 }
 
-/** Whether the open file behind a path in `/proc/self/fd` is at `real`. A disk that ignores case may change the spelling. */
+/**
+ * Whether the open file behind a path in `/proc/self/fd` is at `real`. The comparison ignores case, because a
+ * case-insensitive file system may report another spelling.
+ */
 export async function isAt(descriptorPath: string, real: string): Promise<boolean> {
   return (await readlink(descriptorPath)).toLowerCase() === real.toLowerCase();
 }

@@ -1,6 +1,7 @@
 /**
- * Describes the file system of one sandbox as options for bubblewrap. Everything keeps its path: a mount goes to the
- * real path, and the links that lead there are made again. The root is empty, so only what is added here exists.
+ * Describes the file system of one sandbox as options for bubblewrap. Host paths work unchanged inside, because each
+ * file is mounted at its real path, and the links that lead there are recreated. The root starts empty, so only what is
+ * added here exists.
  */
 import { dirname } from 'node:path';
 import { isWithin } from '@reelhost/daemon/internal';
@@ -92,7 +93,7 @@ export class Layout {
 
   get memoryFolders(): string[] {
     const mounts = [...this.#mounts.values()];
-    // All overlays write to one file system, which must count once.
+    // Include only one overlay, because all overlays write to the same file system, whose size must be counted once.
     const overlay = mounts.find(({ isOverlay }) => isOverlay);
     return mounts.filter((mount) => mount.kind === 'memory' || mount === overlay).map(({ path }) => path);
   }

@@ -24,7 +24,10 @@ export class SandboxUnavailable extends TaskError {
   }
 }
 
-/** The `--help` text of each bubblewrap, by path. Only a usable one is cached, so a repair needs no restart. */
+/**
+ * The `--help` text of each bubblewrap binary, by path. Only the text of a usable binary is cached, so that repairing
+ * or upgrading bubblewrap needs no restart.
+ */
 const helps = new Map<string, string>();
 
 /** @throws SandboxUnavailable, or the reason of `signal` */

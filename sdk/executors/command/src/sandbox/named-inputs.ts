@@ -18,8 +18,9 @@ import { hiddenRoutes, type MemoryFolder, maskAll, type SandboxedTask } from './
 const MAX_NAMED_PATHS = 500;
 
 /**
- * Succeeds if the bubblewrap `$1` can put an overlay on the folder `$2`, which also depends on its file system. It opens
- * a file, because an overlay on a mount of rclone can be made and listed, but not read.
+ * A shell script that succeeds if the bubblewrap `$1` can put an overlay on the folder `$2`. That also depends on the
+ * folder's file system. The script opens a file through the overlay, because on an rclone mount an overlay can be
+ * created and listed, but its files cannot be read.
  */
 export const TRY_OVERLAY = [
   'file=$(find "$2" -name ".reelhost-*" -prune -o -type f -print -quit 2>/dev/null)',
@@ -37,8 +38,8 @@ export interface NamedInputs {
 }
 
 /**
- * The real paths of the input folders that contain the working directory, or lie in it. On a fleet they are writable.
- * Both lists are empty for a watch's job.
+ * The real paths of the input folders that contain the working directory, or lie in it. They get an overlay if
+ * possible, so that the program can write there as it can on a fleet. Both lists are empty for a watch's job.
  */
 export interface StartFolders {
   readonly overlays: string[];

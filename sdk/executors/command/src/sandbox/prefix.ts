@@ -1,7 +1,7 @@
 /**
- * Decides which folders of an installation prefix (the parent of a program's `bin` folder) the sandbox shows. People
- * also keep a `bin` on a data disk, where `share` and `library` hold their documents, so such a folder is never shown
- * just because of its name.
+ * Decides which folders of an installation prefix (the parent of a program's `bin` folder) the sandbox shows. A folder
+ * such as `share` or `library` is never shown just because of its name: people also keep a `bin` on a data disk, where
+ * those folders hold their documents.
  */
 import { readdir } from 'node:fs/promises';
 import { basename, parse } from 'node:path';
@@ -10,8 +10,8 @@ import { type Route, routeOf, routesOf } from './route.js';
 
 const LIBRARIES = /^lib(?:32|64|x32|exec|s|.+\.so[.\d]*)?$/;
 /**
- * The paths of an installation prefix that are shown even without an installer's files (see MARKED_PARTS). Without
- * `etc/fonts`, conda's fontconfig picks other fonts. The rest of `etc` is left out, because it may hold keys.
+ * The paths that are shown in every installation prefix, unlike those in MARKED_PARTS. `etc/fonts` is included, because
+ * conda's fontconfig would pick other fonts without it. The rest of `etc` is left out, because it may hold keys.
  */
 const COMMON_PARTS = ['bin', 'pyvenv.cfg', 'fonts', 'etc/fonts'];
 /**

@@ -1,9 +1,12 @@
 /**
  * Copies the small entries of the folder of `out` into the staging folder that is mounted over it, so that a program
  * can change them as it could without a sandbox. A copy never has the name of an output, so it never leaves the
- * sandbox. Others may write to the real folder, so no link is followed.
- * docs/adr/0030-a-sandbox-gets-copies-of-small-files.md says why this does not use an overlay. A file whose writer
- * pauses during the copy looks unchanged, and so is copied unfinished.
+ * sandbox. No link is followed, because other users may write to the real folder.
+ *
+ * A file that changes while it is copied is skipped. But if its writer pauses during the copy, the file looks
+ * unchanged, and the program gets an unfinished copy.
+ *
+ * docs/adr/0030-a-sandbox-gets-copies-of-small-files.md says why this does not use an overlay.
  */
 import type { Stats } from 'node:fs';
 import { chmod, constants, copyFile, lstat, mkdir, readdir, readlink, statfs, utimes } from 'node:fs/promises';
@@ -40,8 +43,8 @@ interface Tree {
 }
 
 /**
- * Whether the staging folder, which is mounted over `folder`, hides this entry. An entry that has a mount of its own,
- * such as a mask, keeps that mount.
+ * Whether this entry is hidden by the staging folder that is mounted over `folder`, and so needs a copy or a mount.
+ * False for reelhost's own `.reelhost-*` entries, and for an entry that the sandbox already shows or masks.
  */
 export function isCovered(layout: Layout, folder: string, name: string): boolean {
   const path = `${folder}/${name}`;
@@ -76,9 +79,9 @@ export class PrivateCopies {
   }
 
   /**
-   * Removes the copies, except top-level files that the program has changed, which count as new files. Call it only
-   * when the sandbox's processes are gone.
-   * @returns what the program has written into subfolders
+   * Removes the copies from the staging folder. A top-level file that the program has changed stays, and is then
+   * treated as a file that the program has created. Call it only when the sandbox's processes are gone.
+   * @returns the paths that the program has written in the copied subfolders, which are now lost
    */
   async remove(): Promise<string[]> {
     const { folder, from } = this.standIn;
@@ -178,8 +181,8 @@ export class PrivateCopies {
 }
 
 /**
- * Returns the names of the databases that have a log file, and of those logs. They are not copied, because a database's
- * readers must share their locks.
+ * Returns the names of the databases that have a log file, such as `shop.db-wal`, and of those logs. Such a database
+ * may be in use, so it is not copied: a program that read a copy would not share the locks of its other users.
  */
 function liveDatabases(names: readonly string[]): Set<string> {
   return new Set(
@@ -193,7 +196,10 @@ function isUnchanged(before: Stats, now: Stats): boolean {
   return before.size === now.size && before.mtimeMs === now.mtimeMs;
 }
 
-/** Calls `use` with a path that no rename can redirect. @throws if `real` now contains a link */
+/**
+ * Opens `real`, and calls `use` with the open file's path in `/proc/self/fd`, which no rename can redirect.
+ * @throws if `real` now contains a link
+ */
 async function through<Result>(
   real: string,
   mustBeFile: boolean,

@@ -1,8 +1,10 @@
 /**
- * Defines the sandbox profile for tasks: the system folders that are shown, the variables and the system call filter.
+ * Defines the sandbox profile for tasks: the visible system folders, the environment variables and the system call
+ * filter.
  *
  * Unlike ffmpeg's profile it has no `--die-with-parent`, which would kill the `xz` of `> >(xz > out.xz)` when the
- * program exits. Its filter allows signals, modes and sockets, because the sandbox's namespaces confine their effects.
+ * program exits. Its filter lets a program send signals, change file modes and open sockets, because the sandbox's
+ * namespaces confine the effects.
  */
 import {
   BPF,
@@ -24,14 +26,14 @@ export const SYSTEM: readonly string[] = [
   ...STORES,
   '/run/current-system/sw',
   '/var/cache/fontconfig',
-  // Debian's packages generate formats, font maps and dictionaries here, and its Ruby installs gems here.
+  // Debian keeps generated TeX formats, font maps and dictionaries in these folders, as well as Ruby's gems.
   ...['/var/lib/texmf', '/var/lib/ghostscript', '/var/lib/aspell', '/var/lib/ispell', '/var/lib/gems'],
   ...SYSTEM_DATA.filter((path) => path.startsWith('/sys/')),
 ];
 
 /**
- * The variables that every program gets. All others are dropped, because they may hold a secret, such as a proxy's
- * password, or name paths that the sandbox hides.
+ * The environment variables that every sandboxed program gets. Others are dropped unless the configuration names them,
+ * because they may hold a secret, such as a proxy's password, or name paths that the sandbox hides.
  */
 const COMMON_VARIABLES = /^(?:PATH|HOME|USER|LANG|LC_\w+|TZ|PYTHONUNBUFFERED|REELHOST_JOB_ID|REELHOST_USES_\w+)$/;
 

@@ -1,4 +1,7 @@
-/** Follows a path as the kernel does, and notes what a sandbox must have so that the same path works inside. */
+/**
+ * Resolves a path as the kernel does, and records the links and folders that it passes through (its route). A sandbox
+ * must recreate those, so that the same path works inside.
+ */
 import type { Stats } from 'node:fs';
 import { lstat, readlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -23,8 +26,9 @@ export interface Route {
 }
 
 /**
- * Resolves an absolute path, and returns undefined if it leads nowhere. It also returns undefined for a path through
- * `/proc` or `/dev` (except `/dev/shm`), because `/dev/stdout` would end at this process's own log.
+ * Resolves an absolute path, and returns undefined if it does not exist or cannot be reached. It also returns undefined
+ * for a path through `/proc` or `/dev` (except `/dev/shm`), because `/dev/stdout`, for example, would resolve to this
+ * process's own log.
  * @throws a disk error
  */
 export async function strictRouteOf(path: string): Promise<Route | undefined> {

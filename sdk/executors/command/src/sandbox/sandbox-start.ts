@@ -1,8 +1,9 @@
 /**
- * Talks to a sandbox as it starts. A short script inside reports that the sandbox is built, and waits. This process
- * then opens the folders in memory, and lets the program start. So a failure of bubblewrap is never taken for a failure
- * of the program, whatever the program prints, and those folders can be measured and listed even after the sandbox has
- * ended.
+ * Performs the handshake with a starting sandbox. A short script inside reports that the sandbox is built, and waits.
+ * This process then opens the sandbox's in-memory folders, and lets the program start.
+ *
+ * The script's report shows that a later failure is the program's and not bubblewrap's, whatever the program prints.
+ * The open folders can be measured and listed even after the sandbox has ended.
  */
 import { closeSync, constants, openSync, readdirSync, statfsSync } from 'node:fs';
 import type { Duplex } from 'node:stream';
@@ -12,7 +13,10 @@ import type { ProcessTree } from '@reelhost/session-ops/process/process-tree';
 
 const { info: INFO, channel: CHANNEL } = SANDBOX_FDS;
 
-/** The command prefix that starts the program. The program's arguments are never part of the script's text. */
+/**
+ * The command prefix that does the handshake inside the sandbox, and then starts the program. The program's arguments
+ * are passed as `"$@"`, so the shell never interprets them.
+ */
 export const PRELUDE: readonly string[] = [
   '/bin/sh',
   '-c',
@@ -20,7 +24,7 @@ export const PRELUDE: readonly string[] = [
   'sh',
 ];
 
-/** The options that make bubblewrap name the sandbox's first process. */
+/** The options that make bubblewrap report the pid of the sandbox's first process. */
 export const INFO_WORDS: readonly string[] = ['--info-fd', String(INFO)];
 
 export class SandboxStart {
@@ -83,7 +87,7 @@ export class SandboxStart {
     try {
       return readdirSync(this.pathTo(path));
     } catch {
-      return []; // The program has removed it, or closed it to its owner.
+      return []; // The program has removed the folder, or taken away its read permission.
     }
   }
 
