@@ -103,7 +103,8 @@ export async function runAndKeep(
   const cancelLimit = awakeClock.after(command.timeoutSec * 1_000, () => stop.abort(new TaskError('timeout', late)));
   const { signal } = stop;
   const container = engine.docker.getContainer(name);
-  // Never throttle a dedicated container's output, because that would change what a benchmark measures.
+  // Never throttle the output of a container that has the host to itself, because that would change what its benchmark
+  // measures.
   const output = new OutputReader(command, plan.dedicated === undefined ? FREE_BYTES : Number.POSITIVE_INFINITY);
   try {
     await makeContainer(engine, name, { ...plan, argv: command.argv }, signal);
@@ -134,7 +135,7 @@ export async function runAndKeep(
   }
 }
 
-/** The exit codes that the engine sets when it cannot start the program. As in a shell: not executable, not found. */
+/** The exit codes that the engine sets if the program is not executable (126) or not found (127), as a shell does. */
 const NOT_STARTED = [126, 127];
 
 type Start = { readonly wasAway: boolean; readonly notStarted?: number };
@@ -149,8 +150,8 @@ function asNotStarted(error: Error): Start {
 }
 
 /**
- * Starts the container. Each attempt first waits for the probe, because an engine that was unavailable may come back as
- * a different one.
+ * Starts the container. Each attempt first waits until the engine has passed the probe, because an engine that was
+ * unavailable may come back as a different one.
  * @returns whether the engine was unavailable meanwhile, and in `notStarted` the exit code if the program cannot start
  */
 async function start({ engine, whenProven }: RunPlace, container: Container, signal: AbortSignal): Promise<Start> {
@@ -174,7 +175,10 @@ async function start({ engine, whenProven }: RunPlace, container: Container, sig
   }
 }
 
-/** Waits for a started command to end. It inspects the container, because a lost connection looks like an exit. */
+/**
+ * Waits for a started command to end, and returns the container's state. It confirms the exit by inspecting the
+ * container, because the output also ends when the connection to the engine is lost.
+ */
 async function endOf(
   engine: Engine,
   container: Container,
@@ -188,14 +192,15 @@ async function endOf(
       .once((abortSignal) => container.wait({ condition: 'not-running', abortSignal }), limits)
       .then(
         () => false,
-        // Our own timeout throws an `EngineAway` without a `cause`. It does not mean that the output's connection was
-        // lost.
+        // Count every error as a lost connection, except the `WAIT_MS` timeout, which throws an `EngineAway` without a
+        // `cause`.
         (error: unknown) => !(error instanceof EngineAway) || error.cause !== undefined,
       );
     const settled = (): Promise<true> => sleep(SETTLE_MS, true, { ref: false });
     await Promise.race([cut, output.whenEnded.then(settled)]);
     const { State } = await engine.call((abortSignal) => container.inspect({ abortSignal }), { signal });
-    // A busy engine may report the exit long after the output has ended. That alone does not mean lost output.
+    // If the output has ended, mark it as incomplete when the container still runs, or when the wait for its exit has
+    // failed or stays unanswered for another `SETTLE_MS`. That extra time is for a busy engine, which replies late.
     if (output.hasEnded && (State.Running || (await Promise.race([cut, settled()])))) output.isComplete = false;
     isOver.abort();
     if (!State.Running) return State;

@@ -71,7 +71,7 @@ export interface DedicatedPlan {
    * ignores the signals that it does not handle.
    */
   readonly init?: boolean;
-  /** Replaces the engine's profile. Docker takes the JSON itself, and Podman only a file with it. */
+  /** Replaces the engine's seccomp profile. Docker takes the JSON itself, but Podman needs it in a file (`asFile`). */
   readonly seccomp?: { readonly profile: string; readonly asFile: boolean };
 }
 
@@ -131,7 +131,7 @@ function hardened(plan: ContainerPlan, seccomp: string | undefined): ContainerCr
       OomScoreAdj: plan.outlivesMemory === true ? 0 : 1_000,
       ShmSize: plan.shmBytes ?? SHM_BYTES,
       Ulimits: [{ Name: 'core', Soft: 0, Hard: 0 }, ...(HostConfig?.Ulimits ?? [])],
-      // A log would let hostile output fill the owner's disk.
+      // Turn off the engine's log, because a hostile program's output could fill the owner's disk through it.
       LogConfig: { Type: 'none', Config: {} },
       ...(plan.volume !== undefined && {
         Mounts: [
@@ -179,7 +179,10 @@ function dedicated({ cpus, env, maxFileBytes, init }: DedicatedPlan): ContainerC
   };
 }
 
-/** `NoCopy` keeps the volume from inheriting the owner of the image's folder at the mount point. */
+/**
+ * `NoCopy` stops the engine from changing the volume's user and group to those of the image's folder at the mount
+ * point.
+ */
 const VOLUME_OPTIONS = { NoCopy: true, Labels: {}, DriverConfig: { Name: '', Options: {} } };
 
 /** The driver's options for a volume in memory with exact limits. */

@@ -11,7 +11,8 @@ import { processMark } from '@reelhost/daemon/processes';
 export interface BoxSession {
   readonly id: string;
   /**
-   * The session's folder on the host, which does not hold the workspace. The broker removes it when the session ends.
+   * The session's folder on the host, which the broker removes when the session ends. The workspace's files are not in
+   * it, but in a volume of the container engine.
    */
   readonly dir: string;
 }
@@ -103,7 +104,7 @@ function machine(): string {
   try {
     return `${readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()}/${readlinkSync('/proc/self/ns/pid')}`;
   } catch {
-    return '/'; // Not Linux: all processes see each other.
+    return '/'; // Systems other than Linux have no PID namespaces, so all executors can share one value.
   }
 }
 

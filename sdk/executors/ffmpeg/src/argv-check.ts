@@ -1,6 +1,7 @@
 /**
- * Implements `reelhost argv check`, which shows an engine developer whether an argv is allowed in a session directory,
- * which rule refuses it, and which words would run. It does not run the argv, and changes no file.
+ * Implements `reelhost argv check`, which shows the developer of an engine client whether an argv is allowed in a
+ * session directory, and either the rule that refuses it or the arguments that would run. It does not run the argv, and
+ * changes no file.
  */
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { createInterface } from 'node:readline';

@@ -85,9 +85,9 @@ export async function judgeArgv(
 }
 
 /**
- * Starts the time limit of one validation. It counts timer ticks instead of reading a clock, so a flush that blocks
- * this event loop counts as only one tick. Ticks at which the validator's thread sleeps are not counted, up to
- * `MAX_DISK_WAIT_MS`, because the validator is synchronous and so must be waiting for a disk.
+ * Starts the time limit of one validation. It counts timer ticks instead of reading a clock, so a disk flush that
+ * blocks this event loop counts as only one tick. The validator is synchronous, so if its thread sleeps, it is waiting
+ * for a disk. Such ticks are not counted, up to `MAX_DISK_WAIT_MS`.
  */
 function startDeadline({ systemId }: Thread, maxMs: number): { deadline: AbortSignal; timer: NodeJS.Timeout } {
   const controller = new AbortController();

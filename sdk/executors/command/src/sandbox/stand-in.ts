@@ -18,7 +18,7 @@ export interface Pruned {
 
 /**
  * Removes everything but the outputs from the staging folder `standIn`.
- * @param scaffold the paths, relative to it, that were made to hold mounts and links
+ * @param scaffold the mount points, links and their folders that were created there for the sandbox, as relative paths
  * @throws TaskError `invalid_output`, `output_too_large`
  */
 export async function prune(standIn: string, out: string, scaffold: ReadonlySet<string>): Promise<Pruned> {

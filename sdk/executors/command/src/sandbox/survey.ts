@@ -9,7 +9,10 @@ import { SYSTEM } from './profile.js';
 import { outermost, routesOf } from './route.js';
 import type { TaskView } from './task-view.js';
 
-/** Returns clauses for the output of `doctor`. @param path the value of `PATH` */
+/**
+ * Returns phrases for the output of `doctor`, such as `hidden fonts: ~/design`, one for each non-empty list of paths.
+ * @param path the value of `PATH`
+ */
 export async function surveyOf({ layout, home, inferred, otherFonts }: TaskView, path: string): Promise<string[]> {
   const searched = await routesOf(path.split(':').filter((folder) => isAbsolute(folder)));
   const lists = {

@@ -14,7 +14,10 @@ export interface AccountFile {
   readonly bytes: Uint8Array;
 }
 
-/** Returns the replacement files. There are none for a local account, or for one that the host does not know either. */
+/**
+ * Returns copies of `/etc/passwd` and `/etc/group` with the current user or group added. A file is omitted if it
+ * already has that entry, or if `getent` cannot find the entry.
+ */
 export async function accountFiles(): Promise<AccountFile[]> {
   const files = [withEntry('passwd', String(process.getuid?.())), withEntry('group', String(process.getgid?.()))];
   return (await Promise.all(files)).flat();

@@ -1,7 +1,7 @@
 /**
- * Finds the user's fonts and fontconfig settings, without which a program would silently draw in another font. Links
- * and settings may lead to any folder of documents, so the sandbox shows such a target only if its name marks it as a
- * font.
+ * Finds the user's fonts and fontconfig settings, without which a program would silently draw in another font. These
+ * may link to or name any other path, even a folder of private documents. So the sandbox shows such a path only if its
+ * name is that of a font file, a settings file or a font folder.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { isAbsolute } from 'node:path';
@@ -21,7 +21,10 @@ export interface UserFonts {
   readonly others: string[];
 }
 
-/** Accesses the paths from a shell, and resolves once their mounts have responded. */
+/**
+ * Accesses the paths from a shell, and resolves once their mounts have responded. A hung mount then blocks the shell
+ * instead of this process.
+ */
 export type Touch = (paths: readonly string[]) => Promise<unknown>;
 
 type Variables = Readonly<Record<string, string>>;

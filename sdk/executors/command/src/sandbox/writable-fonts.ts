@@ -12,7 +12,7 @@ import { type Route, routeOf } from './route.js';
 import { smallestWithin } from './smallest.js';
 import type { MemoryFolder } from './task-view.js';
 
-/** The copies are limited, because they are made for every job, and each takes a descriptor. */
+/** Limits the font files that are copied, because they are copied for every job, and each needs a file descriptor. */
 const MAX_COPIED_FONTS = 100;
 const MAX_COPIED_FONT_BYTES = 16 * 2 ** 20;
 /**
@@ -46,8 +46,8 @@ export async function makeFontsWritable(
 ): Promise<number> {
   const { layout } = view;
   const addMemory = (path: string): void => layout.mount({ path, kind: 'memory', words: inMemory(path) });
-  // Provide a writable target for a link such as ~/.config, which would otherwise lead into the sandbox's read-only
-  // root directory.
+  // If a font path passes through a link, such as a linked ~/.config, mount a writable folder at the link's target.
+  // Otherwise that target would be part of the sandbox's read-only root directory.
   for (const link of fonts.flatMap(({ links }) => links)) {
     const end = await routeOf(link.path);
     if (end?.stats.isDirectory() && end.real !== '/' && layout.mountOf(end.real) === undefined) addMemory(end.real);

@@ -42,8 +42,8 @@ interface JobRun {
 }
 
 /**
- * How often a job's sandbox may be built. A build is repeated if another job of a batch has replaced a file that was
- * about to be mounted.
+ * The maximum number of times that a job's sandbox is built. A build is repeated if a file was replaced just before it
+ * could be mounted, for example by another job that writes to the same folder.
  */
 const MAX_SANDBOX_BUILDS = 20;
 
@@ -162,7 +162,8 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
   await capture.flush(true);
   const tails = capture.tails();
   const hint = await sandbox?.hintFor([...launch.argv, tails['stdout'], tails['stderr']].join('\n'));
-  // Log the hint as info, which, unlike a warning, reaches neither the job's output nor its sender.
+  // Log the hint about hidden paths as info, so that only the host's log gets it. A warning would also reach the job's
+  // output and its sender.
   if (hint !== undefined) job.log.info(hint);
   const where = sandbox === undefined ? '' : ` (${sandbox.describe(String(tails['stderr']))})`;
   const advice = await slashAdvice(launch.files.out?.path, job.signal);
@@ -182,8 +183,8 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
  */
 async function deliver(sandbox: JobSandbox, { launch, capture: { job } }: JobRun): Promise<string[]> {
   const { checkLeftovers } = await import('../files/output-rule.js');
-  // Take `out` from the job's arguments if the command has no `{out}`. Such a command cannot write there, but the job's
-  // submitter expects a result there.
+  // If the command has no `{out}`, take `out` from the job's arguments. The submitter expects a result there, so
+  // `checkLeftovers` must fail the job if the program has left its result elsewhere.
   const given: unknown = launch.files.out?.path ?? JSON.parse(job.rawArgs).out;
   const out = typeof given === 'string' ? outNameOf(given) : undefined;
   const { warnings, ...files } = await sandbox.deliver();

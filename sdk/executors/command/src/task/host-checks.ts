@@ -12,8 +12,8 @@ const CODE = 'task_sandbox';
 const TIMEOUT_MS = 20_000;
 
 /**
- * `argv`, `env` and `cwd` are those of the task's executor. Returns undefined if the task has no sandbox, or its flags
- * are invalid.
+ * Checks that the task's sandbox can be built. `argv`, `env` and `cwd` are those of the task's executor. Returns
+ * undefined if the task has no sandbox, or its flags are invalid.
  */
 export async function checkSandbox(
   argv: readonly string[],

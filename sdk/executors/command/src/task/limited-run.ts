@@ -62,7 +62,8 @@ export async function runLimited(
     if (firstWords.length < FIRST_WORDS) firstWords += chunk.toString('utf8', 0, FIRST_WORDS);
     if (sandbox?.isBuilt !== false) readers.onStderr(chunk);
   };
-  // A sandboxed program gets a copy of its input, because it could write to the stored file through /dev/stdin.
+  // Pipe the standard input to a sandboxed program instead of passing it the stored file, which it could write to
+  // through /dev/stdin.
   const stdin = sandbox !== undefined && typeof launch.stdin === 'string' ? bytesOf(launch.stdin) : launch.stdin;
   const outcome = await runProgram(host, job, progress, { ...launch, stdin }, { ...readers, onStderr }, enclosure);
   if (breach !== undefined && !job.signal.aborted) throw breach;
@@ -90,8 +91,8 @@ function inside(sandbox: JobSandbox, priority: Priority | 'normal'): Enclosure {
 function asOfProgram({ killed = [], ...outcome }: Ended): Ended {
   const [signal = null] =
     Object.entries(constants.signals).find(([, number]) => number === outcome.exitCode - 128) ?? [];
-  // Report no leftover processes after a stop, because bubblewrap then exits first, and the program would look like
-  // one.
+  // Report no leftover processes if the program was stopped, because bubblewrap then exits first, and the program
+  // itself would look like a leftover.
   const left = outcome.stopped === null ? killed.filter((name) => name !== 'bwrap') : [];
   return {
     ...outcome,

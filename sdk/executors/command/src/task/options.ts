@@ -26,7 +26,7 @@ import { type Negatives, parseValues, type Values } from '../program/arguments.j
 import { limitsOf } from '../program/job-limits.js';
 import type { CommandTask } from './command-task.js';
 
-/** This much output fits into a result even if JSON escapes every byte. */
+/** The most standard output that a task may keep in a job's result. It fits even if JSON escapes every byte. */
 const MAX_STDOUT_BYTES = 524_288;
 
 /** The longest timeout of a job: 100 years. */
@@ -153,7 +153,10 @@ export function readInvocation(
   return 'check';
 }
 
-/** A relative path is resolved once, so the submitter's directory never decides which program runs. */
+/**
+ * Makes the program's path absolute, so that the submitter's directory never decides which program runs. A name without
+ * a slash is returned unchanged.
+ */
 function locate(program: string, home: string, workingDir = '.'): string {
   if (program.startsWith('~/')) return resolve(home, program.slice(2));
   return program.includes('/') ? resolve(workingDir, program) : program;

@@ -39,8 +39,8 @@ export async function serveShared(log: Logger): Promise<void> {
   await new Promise<void>((resolve) => {
     endSignals = onStopSignal(() => {
       isClosing = true;
-      // A signal that arrives while standard input is open comes from outside the host. `up` stops a task by message,
-      // and when `up` is gone, standard input ends and this process signals itself.
+      // If standard input is still open, the signal came from outside the host, so treat it as a shutdown. `up` stops
+      // tasks by message instead, and this process signals itself only when `up` is gone and standard input has ended.
       tasks.isShuttingDown ||= process.stdin.readable;
       notifySupervisor({ type: 'closing' });
       for (const task of served.values()) task.stop();
@@ -62,7 +62,7 @@ function enter(cwd: string | undefined): string | undefined {
     if (cwd !== undefined) process.chdir(cwd);
     return process.cwd();
   } catch {
-    // A host that was started on demand may have no working directory.
+    // Ignore the error, because the working directory of a host that was started on demand may no longer exist.
     return cwd;
   }
 }

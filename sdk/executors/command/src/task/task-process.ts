@@ -1,6 +1,6 @@
 /**
  * Serves several tasks in one process. Each has its own connection, environment and priority. They share the guard, and
- * the watch for pauses of the host.
+ * the `WorkHold` that suspends their programs when the owner pauses the host.
  */
 import { setMaxListeners } from 'node:events';
 import type { Logger } from '@reelhost/daemon';
@@ -37,7 +37,7 @@ export class TaskProcess {
   readonly #pipes = new PipePool();
   readonly #resources = new ResourceWatch(resourceBounds());
   readonly #software = `reelhost-executor-command/${ownVersion(import.meta.url)}`;
-  /** The `WorkHold` of each state directory. */
+  /** For each state directory, the `WorkHold` that suspends and resumes programs as that host's pauses require. */
   readonly #holds = new Map<string | undefined, { readonly hold: WorkHold; close(): void }>();
 
   constructor(log: Logger) {
@@ -53,7 +53,7 @@ export class TaskProcess {
     // A missing program only causes a warning, because it may be installed later, or lie on a disk that is not mounted
     // yet.
     const check = new AbortController();
-    // Search for the program in a shell before this process does, because a path may be on a hung mount.
+    // Search for the program in a shell first, so that a hung mount blocks the shell instead of this process.
     if (task.program !== '')
       runScript(
         'cd "$1" && PATH=$2 command -v -- "$3"',

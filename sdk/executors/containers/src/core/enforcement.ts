@@ -1,4 +1,7 @@
-/** Finds the restrictions that an engine would ignore, from its `GET /info`. It would still start such containers. */
+/**
+ * Finds, from an engine's `GET /info`, the restrictions that it cannot enforce. The engine would ignore them and start
+ * the container anyway.
+ */
 import type { EngineIdentity } from './engine-identity.js';
 
 const CONTROLLERS = { MemoryLimit: 'memory', PidsLimit: 'pids', CpuCfsQuota: 'cpu', CPUSet: 'cpuset' } as const;

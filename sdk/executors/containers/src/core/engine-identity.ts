@@ -11,7 +11,10 @@ export interface EngineAnswers {
   readonly platform: string;
 }
 
-/** An engine's identity, with the field names of the task's attributes. */
+/**
+ * An engine's kind, mode and version. `container` and `containerMode` are named like the task attributes that report
+ * them.
+ */
 export interface EngineIdentity {
   readonly container: 'docker' | 'podman';
   readonly containerMode: 'rootful' | 'rootless' | 'vm';
@@ -22,7 +25,7 @@ const NAMES = { docker: 'Docker Engine', podman: 'Podman' } as const;
 /** The oldest supported versions, as major and minor. */
 const OLDEST = { docker: [24, 0], podman: [4, 6] } as const;
 
-/** Versions may end in "+dfsg1" or "-rc1". */
+/** Matches only the major and minor number, because a version may end in a suffix such as "+dfsg1" or "-rc1". */
 const VERSION = /^(\d{1,4})\.(\d{1,4})/;
 
 /** @returns the engine, or a sentence that says why it cannot be used */

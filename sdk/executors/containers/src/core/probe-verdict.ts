@@ -59,8 +59,8 @@ export interface ProbeExpectation {
 const NO_WAY: ReadonlySet<string> = new Set(['ENETUNREACH', 'EHOSTUNREACH', 'EADDRNOTAVAIL', 'EAFNOSUPPORT']);
 const NO_CAPABILITY = /^0+$/;
 /**
- * `USUAL` matches the mounts that every container has, and `WRITABLE` those that its user may write to. Rootless
- * engines mount each device separately.
+ * `USUAL` matches the mounts that every container has, and `WRITABLE` those that its user may write to. Both include
+ * paths below `/dev`, because rootless engines mount each device separately.
  */
 const USUAL =
   /^\/(?:ws|tmp|(?:proc|sys|dev)(?:\/.+)?|etc\/(?:hosts|hostname|resolv\.conf|passwd|group)|run\/(?:\.containerenv|secrets))?$/;

@@ -125,7 +125,10 @@ export class Engine {
   }
 }
 
-/** Converts a connection error to EngineAway, and also a 502 to 504, which a starting engine or its proxy sends. */
+/**
+ * Returns an `EngineAway` for a connection error, and for HTTP status 502, 503 or 504, which a starting engine or its
+ * proxy sends. Other errors are returned unchanged.
+ */
 function asAway(error: unknown): unknown {
   if (error instanceof EngineAway || error instanceof TaskError) return error;
   const status = statusOf(error);

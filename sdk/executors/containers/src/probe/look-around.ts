@@ -61,7 +61,7 @@ async function listen(): Promise<ProbeFacts['listener']> {
   if (own === undefined) return null;
   const server = createServer((socket) => socket.destroy()).listen(0, own.address);
   await once(server, 'listening');
-  // Ends the container if the process that started it was killed.
+  // Close the listener after a while, so that this container exits even if the executor that started it was killed.
   setTimeout(() => server.close(), LISTEN_MS);
   return { host: own.address, port: (server.address() as AddressInfo).port };
 }

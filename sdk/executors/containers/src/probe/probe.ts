@@ -1,6 +1,7 @@
 /**
- * Checks that the engine confines a hostile program, before the executor offers any work. The same program runs in two
- * containers: a control on the engine's normal network, and a sandbox with the settings of every command.
+ * Checks that the engine confines a hostile program, before the executor offers any work. look-around.ts runs in two
+ * containers: a control container on the engine's normal network, and a sandboxed one with the settings that commands
+ * will get.
  */
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';

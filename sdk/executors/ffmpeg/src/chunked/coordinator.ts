@@ -1,6 +1,7 @@
 /**
  * Manages a local job that leaves its encoding to other jobs, on this host (host-runner.ts) or on the fleet
- * (fleet-run.ts). Its modes are in modes.ts. Its folder of chunks survives every failure that a retry could fix.
+ * (fleet-run.ts). modes.ts tracks whether the job holds a slot, waits or works itself. The job's folder of chunks
+ * survives every failure that a retry could fix.
  */
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -127,7 +128,10 @@ export class Coordinator {
     this.#isOpen = false;
   }
 
-  /** Repeats the work if a probe or cut that the coordinator runs itself was killed. Parts have their own retries. */
+  /**
+   * Repeats `work` if an ffprobe or ffmpeg process that the coordinator runs itself was killed, such as one that cuts a
+   * chunk from the input. Parts that run as jobs have their own retries.
+   */
   async #despiteKills(work: () => Promise<JsonObject>): Promise<JsonObject> {
     for (let tries = 1; ; tries += 1) {
       try {
@@ -151,7 +155,11 @@ export class Coordinator {
     this.log.write(Buffer.from(`note: ${message}\n`));
   }
 
-  /** @returns the error for the job */
+  /**
+   * Cancels the parts and removes or keeps the chunks, depending on whether the job failed, was cancelled or will
+   * resume.
+   * @returns the error to throw, which may be `error` with advice added
+   */
   async #cleanUp(error: unknown): Promise<unknown> {
     const { order, stateDir, context } = this.job;
     const parent = chunkParentOf(stateDir, context.jobId);
@@ -193,8 +201,8 @@ export class Coordinator {
 }
 
 /**
- * Fails a part whose folder of chunks is gone, or whose input is missing or has changed. A part may start before its
- * coordinator has restarted, or after it has ended.
+ * Fails a part whose folder of chunks is gone, or whose input is missing or has changed. The part checks this itself,
+ * because it may start before its coordinator has restarted, or after the coordinator has ended.
  * @throws TaskError
  */
 export function refuseStaleStep({ order: { step }, stateDir }: LocalJob): void {

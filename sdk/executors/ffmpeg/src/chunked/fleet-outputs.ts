@@ -71,8 +71,9 @@ export class FleetOutputs {
   }
 
   /**
-   * Puts the downloaded outputs into the job's work folder. A restart discards that folder, so they are linked or
-   * copied. An output that was joined from chunks is moved instead, because the chunks can be joined again.
+   * Puts the downloaded outputs into the job's work folder. They are linked or copied, so that the originals survive a
+   * restart, which discards the work folder. An output that was joined from chunks is moved instead, because the chunks
+   * can be joined again.
    */
   async handOver({ outputs, chunks }: EncodeResult): Promise<void> {
     const { verdict, run } = this.command;

@@ -118,8 +118,9 @@ function accessOf(stateDir: string, jobId: string, gateway: GatewayOrder): Param
 }
 
 /**
- * Encodes on the fleet, and retries through an outage if the fleet has worked before. After a reboot or a sleep, this
- * job starts before the network is up.
+ * Encodes on the fleet. It retries during an outage, because after a reboot or a sleep this job starts before the
+ * network is up. It does so only if a runner has taken work from this job, or the gateway has answered this host since
+ * the job was submitted.
  */
 async function encodeWithRetries(
   fleet: FleetJob,
@@ -128,12 +129,14 @@ async function encodeWithRetries(
   options: EncodeOptions,
 ): Promise<EncodeResult> {
   const { job, steps, reporter } = fleet.coordinator;
-  // An encode that is submitted during an outage fails soon, so that a script can fall back on this host.
+  // Ignore the gateway's answers from before the job was submitted. A job that is submitted during an outage then fails
+  // soon, so that a script can fall back on this host.
   const submittedAt = await steps.submittedAt().catch(() => Date.now());
   const contact = new GatewayContact(job.stateDir, fleet.gateway.url, submittedAt);
   contact.watch((outage) => {
     reporter.outage = outage;
-    // Clear `waitingForFleet` too, because the engine client withdraws its own report of the outage a moment later.
+    // When the outage ends, clear `waitingForFleet` at once. The engine client clears it only a moment later, and until
+    // then the job would still report that it waits for the fleet.
     if (outage === undefined) reporter.waitingForFleet = undefined;
   });
   for (;;) {
@@ -249,7 +252,8 @@ async function runAtOnce(
 function tokenIn(tokenFile: string): string {
   try {
     const token = readSettingsFile(tokenFile).trim();
-    // Check the characters here, because an error about a bad header would quote the token.
+    // Reject a token that is not printable ASCII here, because the HTTP client's error about an invalid header would
+    // reveal the token.
     if (/^[ -~]+$/.test(token)) return token;
   } catch (cause) {
     throw new TaskError('token_missing', `the token file ${tokenFile} cannot be read (${readFailureOf(cause)})`, {

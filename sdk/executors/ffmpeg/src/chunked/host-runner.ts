@@ -1,6 +1,6 @@
 /**
- * Implements the runner of `@reelhost/chunked` for this host. Each part is a local job, and the output ends up in the
- * job's work folder.
+ * Implements `EncodeRunner` of `@reelhost/chunked` for an encode on this host. Each part is a local job, and the output
+ * ends up in the coordinator's work folder.
  */
 
 import { existsSync, readFileSync, statSync } from 'node:fs';
@@ -92,8 +92,8 @@ class HostRunner implements EncodeRunner<PresetEnd> {
   }
 
   /**
-   * The file that records why this attempt fell back to an unchunked encode. With it, a restarted coordinator waits for
-   * the same unchunked part, because a new part would count its crashes from zero.
+   * The file that records why this attempt fell back to an unchunked encode. A restarted coordinator that finds the
+   * file waits for the existing unchunked part. Submitting a new part would reset the count of its crashes.
    */
   get #fallbackFile(): string {
     const { jobId, attempt } = this.coordinator.job.context;
@@ -108,7 +108,8 @@ class HostRunner implements EncodeRunner<PresetEnd> {
     const alsoReads = this.command.shown.map(({ path }) => path).filter((path) => statSync(path).isFile());
     const { cache } = this.command.run;
     const reclaimableBytes = async (folder: string, wantedBytes?: number): Promise<number> => {
-      // Wait until the cache entries that were just evicted have freed their disk space.
+      // If less than `wantedBytes` is available, wait until the space of recently removed files, such as evicted cache
+      // entries, shows as free.
       await hostRoom(folder, 0, cache, wantedBytes);
       return cache?.folder.bytesOnDiskOf(folder) ?? 0;
     };
@@ -127,8 +128,9 @@ class HostRunner implements EncodeRunner<PresetEnd> {
   }
 
   /**
-   * Returns the runner for the chunks. It reports neither free slots nor the start of a chunk, so the scheduler keeps
-   * two chunks under way at a time. That is enough, because one encoder uses many cores.
+   * Returns the `PipelineRunner` that encodes each chunk as a local job. It reports no free slots and never reports
+   * that a chunk has started, so the scheduler submits only the two chunks that it always queues ahead. Two at a time
+   * are enough, because one encoder uses many cores.
    */
   chunks(plan: ChunkPlan, { input, workDir, stamp, checkLog }: ChunkSource): PipelineRunner {
     const { steps, job } = this.coordinator;
@@ -140,7 +142,7 @@ class HostRunner implements EncodeRunner<PresetEnd> {
         const file = `chunk-${chunk.index}-${digest([stamp, build]).slice(0, 8)}.${plan.chunkExtension}`;
         const output = join(workDir, file);
         const argv = encodeArgv(plan, chunk, { input, output, version });
-        // Count frames, because ffmpeg's own percentage refers to the length of the whole input.
+        // Compute the chunk's progress from its frames, because ffmpeg's own percentage refers to the whole input.
         const end = await steps.run(this.#workplace.orderOf(argv), signal, ({ frame }) => {
           if (frame !== undefined) onProgress(Math.min(1, frame / frameCount(plan, chunk)));
         });
