@@ -16,7 +16,9 @@ const PLAIN_FILE = constants.O_NOFOLLOW | constants.O_NONBLOCK;
 const MAX_VERDICTS = 50_000;
 const verdicts = new Map<string, boolean>();
 
-/** Identifies the work that made an output. Jobs with the same task and the same `out` count as the same work. */
+/**
+ * The task and the `out` of the job that made an output. Jobs that have both in common recognize each other's outputs.
+ */
 export interface Work {
   readonly task: string;
   readonly out: string;
@@ -112,8 +114,8 @@ export class EarlierOutputs {
    * Filters the task's earlier outputs out of a folder's entries. It reads the output record after the entries were
    * listed, because other jobs may deliver files meanwhile.
    * @param entries the entries of one folder
-   * @param named the real paths that the job names. If the job names a folder of outputs, that folder stays an input,
-   *   with all its content
+   * @param named the real paths of the job's inputs. If one of them is a folder of earlier outputs, nothing in that
+   *   folder is filtered out
    */
   async without<Each extends Entry>(entries: readonly Each[], named: ReadonlySet<string>): Promise<readonly Each[]> {
     const folder = await this.#folder;

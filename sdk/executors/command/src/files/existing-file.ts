@@ -45,8 +45,8 @@ export function decideReplacement(existing: ExistingFile, output: NewOutput, rul
   const inputs = inputsExtendedBy(existing.path, rules);
   // A file that is named after an input, or is read-only, may be the owner's own file and not an earlier output.
   const isProtected = inputs.length > 0 || isReadOnly(existing);
-  // If the existing file equals the output but may be the owner's own, keep it, because a database may have that file
-  // open as its empty log. Replace other identical files if the task allows it, so that `make` sees a new modification
+  // An existing file with the same bytes as the output is kept if it is protected, because it may be an empty log that
+  // a database has open. Otherwise it is replaced unless the task forbids that, so that `make` sees a new modification
   // time.
   if (existing.hasSameBytes) return { action: isProtected || rules.replace === false ? 'keep' : 'replace' };
   const database = inputs.find((input) => COMPANION_SUFFIXES.includes(existing.path.slice(input.length)));
@@ -61,28 +61,32 @@ export function decideReplacement(existing: ExistingFile, output: NewOutput, rul
   return { action: isProtected || isBackup(existing.path) ? 'backUp' : 'replaceAndWarn' };
 }
 
-/** Returns the prefix of an output's name that comes from an input or from `out`, or else the whole name. */
+/**
+ * Returns the start of an output's file name that the user chose, which is the name of an input or of `out`. If neither
+ * is part of the file name, it returns the whole file name.
+ */
 export function stemOf(path: string, rules: ReplaceRules): string {
   const nameAt = path.lastIndexOf('/') + 1;
   return (inputsExtendedBy(path, rules).at(-1) ?? rules.out).slice(nameAt) || path.slice(nameAt);
 }
 
 /**
- * Returns the mode for an output, without the rights that the replaced file denied to its group and to others. It
- * compares only modes. With a POSIX ACL, the group bits are its mask, and the output inherits the default ACL of its
- * folder.
+ * Returns an output's `mode` without the read and write permissions that the mode `replaced` denies to the group and to
+ * others. They may execute the output only if they could read or execute the replaced file.
+ * POSIX ACLs are ignored: the group bits of a file with an ACL are only the ACL's mask, and the output inherits the
+ * default ACL of its folder.
  */
 export function narrowedMode(mode: number, replaced: number, isSameGroup: boolean): number {
-  // If the output has another group than the replaced file, a user may change between "group" and "others". So keep
-  // only the rights that the replaced file gave to both classes.
+  // If the two files have different groups, a user may count as "group" for one and as "others" for the other. So keep
+  // only the permissions that the replaced file gave to both classes.
   const rights = isSameGroup ? replaced & 0o077 : ((replaced >> 3) & replaced & 0o7) * 0o011;
   const executeForReaders = (rights & 0o044) >> 2;
   return mode & (0o700 | rights | executeForReaders);
 }
 
 /**
- * Lists the inputs whose paths are a prefix of `path`. An input whose path is shorter than `out` does not count,
- * because such an `out` names the file on purpose.
+ * Lists the inputs that the file at `path` is named after, such as `a.txt` for `a.txt.gz`. An input whose path is
+ * shorter than `out` does not count, because with `out=a.txt.gz` the user has named that file on purpose.
  */
 function inputsExtendedBy(path: string, { out, inputPaths }: ReplaceRules): string[] {
   const starts = Array.from({ length: path.length - out.length }, (_, more) => path.slice(0, out.length + more));

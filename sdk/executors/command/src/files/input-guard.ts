@@ -1,4 +1,4 @@
-/** Recognizes a job's input files, so that no output replaces one or a file that belongs to one. */
+/** Recognizes a job's input files, so that no output replaces an input or a related file, such as a database's log. */
 
 import type { Stats } from 'node:fs';
 import { realpath, stat } from 'node:fs/promises';
@@ -31,8 +31,8 @@ export async function inputSetOf(guard: InputGuard): Promise<InputSet> {
   return {
     paths: new Set(real && folder ? [real, join(folder, basename(guard))] : []),
     has(_real, stats) {
-      // Report a disk error on the input only if the output would replace a file, because the program has already read
-      // its input.
+      // If a disk error has prevented identifying the input, throw it only if the output would replace a file.
+      // Otherwise the error does not matter, because the program has already read its input.
       if (stats.isFile()) throwIfDiskError(failure);
       return input?.dev === stats.dev && input.ino === stats.ino;
     },

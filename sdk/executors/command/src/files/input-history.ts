@@ -1,6 +1,6 @@
 /**
- * Remembers what a task's latest jobs found under their input paths. The history survives a restart, and its errors
- * never fail a job.
+ * Remembers a digest of the files under each input path of a task's latest jobs, so that a later job can detect a
+ * change. The history survives a restart. A failure to read or write it never fails a job.
  */
 import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -33,7 +33,7 @@ export class InputHistory {
    * Records the digest that a scan has found under `path`.
    * @param dateChange called only if the digest has changed; returns the time of that change, which is used if it is
    *   later than the previous scan
-   * @returns a time at or after which the path has changed, or 0
+   * @returns a lower bound for the time of the path's last change, or 0 if no change is known
    */
   async note(path: string, digest: string, seenAt: number, dateChange: () => Promise<number>): Promise<number> {
     const dated = (this.#sightingOf(path)?.digest ?? digest) === digest ? 0 : await dateChange();

@@ -1,7 +1,10 @@
 /** Checks the number, the size and the paths of a job's inputs against their limits. */
 import type { InputLimits } from '@reelhost/daemon/internal';
 
-/** The limits on an input's path leave space for the session's folders above its copy. */
+/**
+ * The maximum length of an input's relative path. This limit and the next are low enough that the path still works on a
+ * runner, where it is appended to the path of a folder in the session.
+ */
 const MAX_PATH_BYTES = 3_000;
 const MAX_PATH_DEPTH = 128;
 const MAX_NAME_BYTES = 255;
@@ -19,7 +22,8 @@ export function pathProblem(path: string): string | undefined {
   if (names.length > MAX_PATH_DEPTH) return `lies more than ${MAX_PATH_DEPTH} folders deep`;
   if (names.some((name) => Buffer.byteLength(name) > MAX_NAME_BYTES))
     return `has a name of more than ${MAX_NAME_BYTES} bytes`;
-  // Half of a surrogate pair has no UTF-8, so two such names would be one file.
+  // Reject NUL, empty names, `.` and `..`. Also reject unpaired surrogates, because UTF-8 cannot encode them, so two
+  // different names could become the same file name.
   if (/[\0\p{Cs}]/u.test(path) || names.some((name) => /^\.{0,2}$/.test(name))) return 'has an unsafe name';
   return undefined;
 }

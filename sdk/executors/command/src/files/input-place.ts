@@ -1,4 +1,4 @@
-/** Decides the position of a named input relative to the job's other inputs. */
+/** Decides where each input lies relative to the job's other inputs. The copies on a runner get the same layout. */
 import { lstat, realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isWithin } from '@reelhost/daemon/internal';
@@ -7,10 +7,7 @@ import { isWithin } from '@reelhost/daemon/internal';
 export interface WrittenPath {
   /** A path to the same entry without `..`. Its links stay unresolved, except where the user wrote `link/..`. */
   readonly written: string;
-  /**
-   * The links to folders that a `..` follows in the user's path, as in `link/..`, and the parent folders of those
-   * links.
-   */
+  /** Each link that the user's path leaves through `..`, as in `link/..`, and all the folders above that link. */
   readonly left: readonly string[];
 }
 
@@ -32,13 +29,13 @@ export async function withoutDots(path: string): Promise<WrittenPath> {
 }
 
 /**
- * Returns the absolute path that determines an input's position among the others. A link keeps its own name and
- * position, because that is how the other inputs refer to it. Only two kinds of links are resolved: a link that is
- * followed by `..`, and a link that is just another path to the working directory.
+ * Returns the absolute path that determines where an input lies relative to the job's other inputs. Links in the path
+ * normally stay unresolved, because the other inputs refer to this one by the link's name. Only two kinds of links are
+ * resolved: a link that is followed by `..`, and a link to the working directory or to a folder above it.
  * @param written the result of {@link withoutDots}
  * @param cwd a real path
- * @param resolved `WrittenPath.left` of all the job's paths. If a job names `link/a` and `link/../b`, both are
- *   resolved, so that the first can refer to the second as `../b`
+ * @param resolved the `WrittenPath.left` of all the job's paths. If a job names `link/a` and `link/../b`, `link` is
+ *   resolved in both, so that `a` can refer to `b` as `../b`
  */
 export async function placeOf(written: string, cwd: string, resolved: ReadonlySet<string>): Promise<string> {
   let shared = written;

@@ -1,6 +1,6 @@
 /**
  * Finds the files and folders that a job's inputs name, and checks the limits. It reads no content. It follows a link
- * that the user names. A link inside a folder counts only if it leads to an input, so no file is sent unexpectedly.
+ * that the user names. A link inside a folder must lead to an input or the scan fails, so no file is sent unexpectedly.
  */
 import { isUtf8 } from 'node:buffer';
 import type { BigIntStats } from 'node:fs';
@@ -23,7 +23,7 @@ export interface NamedPath {
   readonly argument: string;
   /** The absolute path, as the user has written it. */
   readonly path: string;
-  /** The path that determines the input's position among the others; see `placeOf`. */
+  /** The path that determines where the input lies relative to the job's other inputs; see `placeOf`. */
   readonly place: string;
   readonly real: string;
 }
@@ -44,7 +44,7 @@ export interface FoundInputs {
   readonly folders: string[];
   readonly files: readonly FoundFile[];
   readonly named: readonly NamedPath[];
-  /** The position (`NamedPath.place`) of each input path that the user has named, unless it lies inside another one. */
+  /** The `NamedPath.place` of each input path that the user has named, except those that lie inside another one. */
   readonly places: readonly string[];
   /** The real paths of the output records (earlier-outputs.ts) that the scan found. */
   readonly records: readonly string[];
@@ -76,7 +76,8 @@ export async function scanInputs(
   });
   const common = commonFolder(named.map(({ place }) => place));
   const scan = new Scan(common, new Set(named.map(({ real }) => real)), options);
-  // Add outer paths first, so that a file inside a named folder is sent with that folder, whichever job names it.
+  // Add outer paths first. If the job names both a folder and a file in it, the file then counts as part of the folder,
+  // and goes into the same pack as for a job that names only the folder.
   for (const each of [...named].sort((a, b) => a.place.length - b.place.length)) await scan.addNamed(each);
   const args = Object.entries(given).map(([name, { isArray }]) => {
     const paths = named.filter(({ argument }) => argument === name).map(({ place }) => relative(common, place));

@@ -9,7 +9,10 @@ import { TaskError } from '@reelhost/sdk';
 import { outNameOf } from './out-name.js';
 import { type InputPaths, inputPathsOf, pathOf } from './path-arguments.js';
 
-/** An empty folder for outputs inside the sandbox. It has a path of its own, so that mounting it hides no input. */
+/**
+ * The path at which a sandbox can mount an empty folder for outputs. Unlike a mount over the real folder of `out`, a
+ * mount here hides no input.
+ */
 export const OUT_FOLDER = '/reelhost/out';
 
 /** The files that a job's values expose to its sandbox. All paths are absolute. */
@@ -28,7 +31,7 @@ interface NamedInputs {
   readonly named: Readonly<Record<string, InputPaths>>;
 }
 
-/** An offered job of a task with `inputs`. */
+/** A job of a task with `inputs` that this host runs for a sender. */
 interface FleetCopy {
   readonly kind: 'fleetCopy';
   /** The folder with the job's own copies of its inputs, which the program may change. */
@@ -131,7 +134,10 @@ export async function slashAdvice(out: string | undefined, signal: AbortSignal):
   return `; to write into the existing folder ${out}, end out with a slash`;
 }
 
-/** Checks in a shell, because on a hung mount a system call of this process would block other jobs. */
+/**
+ * Whether `path` is a folder. A child shell does the check, because on a hung mount a system call of this process would
+ * block other jobs.
+ */
 async function isFolder(path: string, signal: AbortSignal): Promise<boolean> {
   return (await runScript('[ -d "$1" ]', [path], signal)).exitCode === 0;
 }

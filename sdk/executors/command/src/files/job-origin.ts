@@ -14,7 +14,7 @@ interface JobFacts {
   readonly completed_at?: number | null;
 }
 
-/** Whether a watch has submitted the job, or a job of which it is a step. @throws if the broker cannot say */
+/** Whether a watch has submitted this job or one of its ancestors. @throws if the broker cannot say */
 export async function isFromWatch(
   socketPath: string | undefined,
   { jobId }: Pick<TaskContext, 'jobId'>,
@@ -42,13 +42,13 @@ export interface InputsDue {
    */
   readonly all: number;
   /**
-   * The `out` of each completed dependency that has the job's own task. Such a dependency ran on another host, so it
-   * wrote nothing on this host but its outputs.
+   * The `out` of each completed dependency that belongs to the same task as this job. The task sends its jobs to a
+   * fleet, so such a dependency wrote nothing on this host but its outputs.
    */
   readonly outs: readonly string[];
   /**
-   * Like `all`, but for files outside `outs`. A completed dependency with the job's own task counts from its start
-   * instead of its end.
+   * Like `all`, but for files whose paths begin with none of `outs`. For a completed dependency of the same task, it
+   * uses the start time instead of the end time, because that dependency cannot have written such files.
    */
   readonly others: number;
 }
@@ -81,7 +81,7 @@ export async function inputsDue(
 }
 
 /**
- * Returns when a job was submitted. For a step, that is the submission of its outermost script.
+ * Returns when a job was submitted. For a step, it returns when the step's top-level ancestor was submitted.
  * @returns Unix milliseconds
  * @throws if the broker cannot say
  */
@@ -97,7 +97,8 @@ export async function submittedAt(socketPath: string | undefined, jobId: string)
 }
 
 /**
- * Returns when the broker started, from its uptime. The result is later by any time that the computer has slept.
+ * Returns when the broker started, computed from its uptime. The uptime omits any time that the computer has slept, so
+ * the result is too late by that much.
  * @returns Unix milliseconds
  * @throws if the broker cannot say
  */

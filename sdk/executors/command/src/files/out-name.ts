@@ -22,8 +22,8 @@ export function outNameOf(out: string): string {
 }
 
 /**
- * Returns the name that `out` has on the runner. Only a long name or one with special characters is replaced by an
- * alias, because a program may write the name into a playlist.
+ * Returns the name that `out` has on the runner. A long name, or one with special characters, is replaced by an alias.
+ * Other names are kept, because a program may write the name into an output such as a playlist, which an alias breaks.
  */
 export function plainName(name: string): string {
   const alias = aliasOf(name);
@@ -31,8 +31,8 @@ export function plainName(name: string): string {
 }
 
 /**
- * Returns the alias that replaces a long name or one with special characters, or else undefined. The alias is a hash,
- * so no file contains it by chance, and no file format escapes it.
+ * Returns the alias that replaces a long name or one with special characters, or else undefined. The alias is a hash so
+ * that the sender can search the outputs for it: no file contains it by chance, and no file format has to escape it.
  */
 export function aliasOf(name: string): string | undefined {
   if (!NOT_PLAIN.test(name) && Buffer.byteLength(name) <= MAX_OUT_BYTES) return undefined;

@@ -1,7 +1,7 @@
 /**
- * Moves finished outputs from the staging folder into the output folder, as `decideReplacement` decides. The output
- * folder is listed only to make a backup, so the usual cost does not grow with the number of its files. Order of
- * events: `plan`, which changes nothing → `apply`.
+ * Moves finished outputs from the staging folder into the output folder, as `decideReplacement` decides. Call `plan`,
+ * which changes nothing, and then `apply`. The output folder is listed only to make a backup, so moves usually take no
+ * longer in a folder with many files.
  */
 import type { Stats } from 'node:fs';
 import { chmod, lchown, lstat, readdir } from 'node:fs/promises';
@@ -62,8 +62,8 @@ export class OutputMoves {
     const names = moves.filter(({ action }) => action === 'backUp').map(({ name }) => name);
     const paths = names.map((name) => this.places.to + name);
     const stems = names.map((name) => stemOf(this.folder + name, this.rules));
-    // Tell `keepBackups` whether there are several outputs, or a folder of them, because a script may read those with a
-    // pattern that must not match their backups.
+    // If there are several outputs, or one to back up is in a subfolder, give the backups hidden names. A script may
+    // read such outputs with a glob pattern, which must not match the backups.
     const areParts = moves.length > 1 || names.some((name) => dirname(name) !== '/');
     const backups = (await keepBackups(paths, stems, areParts)).map((path) => basename(path));
     return moves.map((move) => (move.action === 'backUp' ? { ...move, backup: backups.shift() } : move));
@@ -86,9 +86,9 @@ export class OutputMoves {
   }
 
   /**
-   * Carries out one move. Checking the target and renaming are two steps, so a file that another program writes between
-   * them is replaced unnoticed.
-   * @returns false if the name is no longer free
+   * Carries out one move. If another program creates the target between the check here and the rename, that file is
+   * replaced unnoticed.
+   * @returns false if the target has been created since the move was planned
    */
   async #tryMove({ name, action, existing }: Move): Promise<boolean> {
     if (action === 'keep') return true;
@@ -121,10 +121,11 @@ function kindOf(stats: Stats): ExistingFile['kind'] {
 /** Makes the output readable by no more users than the file that it replaces. */
 async function limitAccess(output: string, replaced: Stats): Promise<void> {
   const made = await lstat(output);
-  // This may fail, because only a member of a group can give a file to it.
+  // Try to give the output the replaced file's group. This fails if this process's user is not in that group.
   await lchown(output, -1, replaced.gid).catch(() => undefined);
   const { mode, gid } = await lstat(output);
-  // Give the output's new group no additional rights, because the replaced file's group bits may be an ACL's mask.
+  // Limit the mode by the output's original mode too, so that its new group gains no access. The replaced file's mode
+  // alone is not a safe limit, because with an ACL its group bits are the ACL's mask and not the group's permissions.
   const own = narrowedMode(mode, made.mode, gid === made.gid);
   const narrowed = narrowedMode(own, replaced.mode, gid === replaced.gid);
   // Ignore a failure other than a disk error, because some file systems have no permission modes.

@@ -14,7 +14,8 @@ const MAX_NAMES_SHOWN = 20;
 
 export interface Written extends TreeEntry {
   /**
-   * The relative path, as UTF-8. If only the entry's type disqualifies it as an output, the type follows in brackets.
+   * The relative path, decoded as UTF-8. If the path begins with `out` but the entry is a link or a special file, a
+   * note such as ` (a link)` is appended.
    */
   readonly name: string;
 }
@@ -75,8 +76,8 @@ const LOSSES = {
 } as const;
 
 /**
- * Warns of undelivered files, which may be scratch files. If the job has an `out` and `leftovers` but no outputs, it
- * fails instead, because the leftovers are probably its result.
+ * Returns a warning about undelivered files, which may just be scratch files. If the job has an `out` and `leftovers`
+ * but no outputs, it throws instead, because the leftovers are then probably the job's result.
  * @returns the job's warnings
  * @throws TaskError `output_missing`
  */

@@ -1,7 +1,7 @@
 /**
- * Finds when a job's inputs last changed, so that a batch does not silently mix two versions. A file's change time
- * reveals any way of saving it. The history of earlier scans (input-history.ts) reveals changes that leave no change
- * time: a removed file, or a swapped folder or link.
+ * Finds when a job's inputs last changed, so that a batch of jobs does not silently use two versions of an input. A
+ * file's change time (ctime) shows that it was saved, however the program saved it. The history of earlier scans
+ * (input-history.ts) shows the changes that update no input file's ctime: a removed file, or a swapped folder or link.
  */
 import { createHash } from 'node:crypto';
 import { lstat, realpath } from 'node:fs/promises';
@@ -58,7 +58,7 @@ export async function savedSince(due: InputsDue, seen: SeenInputs, history: Inpu
  */
 export function savedWarnings(paths: readonly string[]): string[] {
   if (paths.length === 0) return [];
-  // List hidden files last, so that those of an editor or of Git do not push the document out of the short list.
+  // List hidden files last, so that an editor's or Git's files do not push the user's own files out of the short list.
   const sorted = [...paths].sort((a, b) => a.split('/.').length - b.split('/.').length);
   const names = shortList(sorted, MAX_NAMES_SHOWN).join(', ');
   return [`${WARNING_OPENINGS.changedInputs}${names}; if a batch must have one version, submit it again`];

@@ -15,8 +15,8 @@ const LONGEST_BLOCK_MS = 600_000;
 /** How long a task stays blocked by something whose changes cannot be watched, such as a full queue. */
 const UNWATCHED_BLOCK_MS = 30_000;
 /**
- * The reasons for waiting that keep a task blocked after its job has left. With other reasons, such as a pause or a
- * missing executor, the gateway stops sending jobs anyway.
+ * The reasons for waiting that keep a task blocked after its waiting job has left this host. Other reasons, such as a
+ * pause or a missing executor, need no block, because the gateway then stops sending jobs anyway.
  */
 const PERSISTENT_REASONS = ['slot', 'resource', 'queue'];
 
@@ -25,7 +25,9 @@ export type Waiting = Readonly<Record<string, unknown>>;
 
 /** Tracks whether one job blocks its task. */
 export interface Block {
-  /** Returns whether the job is blocked. A job that only waits for its executor to start is not. */
+  /**
+   * Records why the job waits, and returns whether that blocks its task. Waiting for the executor to start does not.
+   */
   update(waiting: Waiting): Promise<boolean>;
   /** Call this when the job has ended, or has left the host. */
   end(): void;

@@ -1,6 +1,6 @@
 /**
- * Records on which runners a task's latest jobs have failed. The record survives a standby or a restart of the sender,
- * and its errors never fail a job.
+ * Records on which runners a task's latest jobs have failed, so that a retry can avoid those runners. The record
+ * survives a standby or a restart of the sender. A failure to read or write it never fails a job.
  */
 import { hash } from 'node:crypto';
 import { appendFileSync, mkdirSync, readFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** Checks the file of a job before any of it is uploaded. */
+/** Checks that a job's single input file is readable, regular and small enough, before any of it is uploaded. */
 import { access, constants, stat } from 'node:fs/promises';
 import { TaskError } from '@reelhost/sdk';
 import { SESSION_OPTIONS } from '@reelhost/session-ops/options';

@@ -6,7 +6,8 @@ import { fieldsOf, type TaskReply } from './task-op.js';
 
 /**
  * Converts the task's outcome into fields of the reply.
- * @throws TaskError if this host and not the job's input has caused the outcome, so that the work moves to another host
+ * @throws TaskError if the cause of the outcome is this host and not the job's input, so that the job moves to another
+ *   host
  */
 export function endOf(outcome: JobOutcome): Partial<TaskReply> {
   if (outcome.state === 'completed') {

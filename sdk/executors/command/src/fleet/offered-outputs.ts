@@ -1,4 +1,7 @@
-/** Prepares what an offered task has written for `publish`. It follows no link, so nothing else of this host is sent. */
+/**
+ * Prepares the files that an offered task has written for the `publish` op. It follows no link, so no other file of
+ * this host is sent.
+ */
 import { open, readdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { removeTree } from '@reelhost/daemon/folder-tree';
@@ -20,8 +23,8 @@ export interface RunPlace {
   /** The folder of `out`. */
   readonly outDir: string;
   /**
-   * The working directory. It differs from `outDir`, because the sender chooses the name of `out`, and programs load
-   * code and settings from their working directory.
+   * The program's working directory. Programs load code and settings from there, so it must not be `outDir`, in which
+   * the sender chooses the file names through `out`.
    */
   readonly cwd: string;
 }
@@ -82,8 +85,8 @@ export async function collectStreams(
 }
 
 /**
- * Removes the input copies and flushes the run's folder. A session survives a reboot, and the task's executor may not
- * have flushed the files that it wrote.
+ * Removes the input copies and flushes the run's folder to disk. The outputs must survive a reboot as the session does,
+ * and the task's executor may not have flushed them.
  */
 export async function flushRun({ sessionDir, home }: RunPlace): Promise<void> {
   await removeTree(copyFolderIn(sessionDir, home));

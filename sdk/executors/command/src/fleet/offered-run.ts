@@ -27,7 +27,7 @@ import { allowedValues } from './offered-values.js';
 import { awaitStep } from './step-watch.js';
 import { TaskRequest } from './task-op.js';
 
-/** @throws TaskError with the code of an op */
+/** @throws TaskError with one of the error codes that an op can report to the gateway */
 export async function runOffered(
   offers: readonly Offer[],
   client: BrokerClient,

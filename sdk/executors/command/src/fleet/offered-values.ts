@@ -1,4 +1,4 @@
-/** Checks a sender's values against the `offer_args` of the host. docs/reference/fleet-tasks.md, Values. */
+/** Checks a sender's values against this host's `offer_args`. See "Values" in docs/reference/fleet-tasks.md. */
 import {
   describeRange,
   type Offer,

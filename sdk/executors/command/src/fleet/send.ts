@@ -1,6 +1,6 @@
 /**
- * Sends the jobs of a task with `gateway` to hosts that run them. The engine client decides where a job goes, from what
- * its `TaskJob` object has recorded about the job so far.
+ * Sends the jobs of a `[[task]]` that has the key `gateway` to the fleet. The engine client decides which runners a job
+ * may go to, based on the job's earlier failures, which its `TaskJob` object records.
  */
 import { once } from 'node:events';
 import { type Engine, type MediaSession, OpFailed, type WorkOptions } from '@reelhost/engine';
@@ -10,7 +10,7 @@ import { FailedRunners, MAX_REMEMBERED } from './failed-runners.js';
 import type { SentOutput } from './sent-output.js';
 import { CANNOT_START, type TaskReply } from './task-op.js';
 
-/** A limit that is in effect endless, so that a job waits for a host until the job's own timeout. */
+/** How long the engine client waits for a host. It is in effect endless, so that only the job's own timeout applies. */
 const WAIT_FOR_HOST_SEC = 10 * 365 * 86_400;
 const NO_TURN: TaskJob['takeTurn'] = async () => undefined;
 
@@ -26,7 +26,7 @@ export interface RemoteRun {
   fetch(session: MediaSession, reply: TaskReply): Promise<void>;
 }
 
-/** Ends the gateway's job as failed, with the task's reason. */
+/** Thrown inside the session if the task has failed, so that the gateway's job fails too, with the task's message. */
 class TaskFailed extends OpFailed {
   constructor(
     op: string,
@@ -40,7 +40,7 @@ export class Sender {
   /** The engine client's `TaskJob` object for each failed job, by the id of the local job. */
   readonly #failed = new Map<string, TaskJob>();
   #runners: FailedRunners | undefined;
-  /** Resolves when the last of the jobs that must run alone has ended. */
+  /** Resolves when all the attempts that have called `#takeTurn` have ended. */
   #alone: Promise<unknown> = Promise.resolve();
 
   /** Makes one attempt to run the job on the fleet. */
@@ -84,8 +84,8 @@ export class Sender {
   }
 
   /**
-   * Makes this job run alone: waits for the earlier jobs that must run alone, and makes later ones wait until this
-   * job's attempt has ended.
+   * Serializes the jobs that one more executor crash would fail, so that none of them is failed by a crash that another
+   * of them causes. It waits for the earlier such jobs, and makes later ones wait until this job's attempt has ended.
    */
   async #takeTurn(stopped: AbortSignal, ended: AbortSignal): Promise<void> {
     const before = this.#alone;

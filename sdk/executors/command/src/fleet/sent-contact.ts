@@ -1,7 +1,7 @@
 /**
  * Decides whether jobs wait for a gateway that this process has not reached yet. Jobs wait if the gateway has answered
- * since this host started. Once a job arrives that was submitted before the host started, any earlier answer counts
- * too. Otherwise a job fails soon, so that a script can run the work locally instead.
+ * since this host started. An answer from before the host started is enough too, once this process has received a job
+ * that was also submitted before then. Otherwise a job fails soon, so that a script can run the work locally instead.
  */
 import { GatewayContact, stateDirOf } from '@reelhost/daemon/internal';
 import type { TaskContext } from '@reelhost/sdk';
@@ -21,7 +21,7 @@ export class SentContact {
     this.current ??= new GatewayContact(stateDirOf(terms), this.gateway, Number.POSITIVE_INFINITY);
     if (this.current.isKnown) return this.current;
     // If the broker cannot give the submission time, assume that the job is from before the host's start, because
-    // waiting for the gateway loses less than failing.
+    // waiting needlessly for the gateway does less harm than failing the job.
     const submittedAt = await this.submittedAt(jobId).catch(() => 0);
     // Compare with the host's start and not this process's, because a job that wakes this executor from standby is
     // always older than this process.

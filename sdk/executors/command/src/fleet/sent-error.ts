@@ -7,7 +7,8 @@ import { TaskError } from '@reelhost/sdk';
 const OLD_HOST = 'args.file: Invalid input: expected string, received undefined';
 const UPGRADE = 'a job with inputs, or without a file, needs reelhost 0.7.0 or later there; upgrade that host';
 /**
- * The message with which a host before 0.8.0 rejects a folder as `out`. Any other `out` that is sent is a plain name.
+ * The message with which a host before 0.8.0 rejects a folder as `out`. The message has no other cause, because the
+ * sender turns every other `out` into a plain file name.
  */
 const NO_FOLDERS = 'args.out: must be a plain file name';
 const UPGRADE_FOR_FOLDERS = 'an out that ends with a slash needs reelhost 0.8.0 or later there; upgrade that host';
@@ -26,8 +27,8 @@ export function taskErrorOf(cause: unknown, { gateway, tokenFile, maxOutputBytes
     return new TaskError(reason, `on ${host}: ${problem}${limit}`, { cause });
   }
   if (cause instanceof Refused && cause.cause === 401) {
-    // The gateway explains a refusal only for a sender's token. Its explanation says what to do, so add no advice to
-    // it.
+    // If the gateway has explained the refusal, which it does only for a sender's token, show that explanation, because
+    // it says what to do. Otherwise add the general advice.
     const advice = cause.detail === undefined ? `; ${TOKEN_ADVICE}` : `: ${cause.detail}`;
     return new TaskError(cause.code, `${gateway} does not accept the token in ${tokenFile}${advice}`, { cause });
   }

@@ -61,8 +61,8 @@ export class SentOutput {
   }
 
   /**
-   * Fetches standard output that did not fit into the reply. Call it after the other fetches, because text that was
-   * added to the job's output cannot be taken back.
+   * Fetches standard output that did not fit into the reply. Call it after the output files are fetched: a failure
+   * there can make the task run again, and text that was already added to the job's output cannot be removed.
    */
   async fetch(session: MediaSession, { stdout }: TaskReply): Promise<void> {
     if (stdout === undefined) return;
@@ -73,7 +73,10 @@ export class SentOutput {
     await session.publish(stdout.path, new Writable({ write }));
   }
 
-  /** Writes the rest of a finished task's output. */
+  /**
+   * Writes the standard output and standard error from a finished task's reply to the job's output, and logs the
+   * latter.
+   */
   write({ resultJson, error, stderr }: TaskReply): void {
     const { stdout, stdoutBytes } = fieldsOf(error === undefined ? JSON.parse(resultJson) : error.details);
     if (typeof stdout === 'string' && stdoutBytes === undefined) this.#files?.write('stdout', Buffer.from(stdout));

@@ -34,7 +34,7 @@ export interface SentTask extends InputTask {
   readonly sender: Sender;
   /**
    * Returns the object that tracks the gateway's last answer and its outages, which all jobs share. Call it before
-   * `engine`.
+   * `engine`, which passes that object to the engine client.
    */
   contact(job: TaskContext): Promise<GatewayContact>;
   /** @throws TaskError `token_missing` */
@@ -62,8 +62,8 @@ export async function runSent(task: SentTask, args: JsonObject, job: TaskContext
   });
   if (error === undefined) return raw(resultJson);
   const { type, message, retryable, details } = error;
-  // Add the runner's name only to the error of a command task, because a program may parse the message of another
-  // executor. An older runner sends no `isCommand`, so check the error's type too.
+  // Add the runner's name only to the error of a command task. The message of any other executor stays unchanged,
+  // because a program may parse it. An older runner sends no `isCommand`, so check the error's type too.
   const place = isCommand === true || type === 'command_failed' ? `on ${output.host}: ` : '';
   throw new TaskError(type, place + message, {
     retryable,

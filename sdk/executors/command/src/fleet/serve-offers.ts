@@ -1,4 +1,4 @@
-/** Adds an op to the gateway's sessions for each offered task, for as long as a local executor serves that task. */
+/** Serves the op `task.NAME` in a gateway's sessions for each offered task, while a local executor serves that task. */
 import type { Logger } from '@reelhost/daemon';
 import { OFFERS_TASK, type Offer, offerStates, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
 import { ownVersion } from '@reelhost/daemon/own-version';
@@ -21,8 +21,8 @@ import { matcherOf } from './text-pattern.js';
 import { untilStopped } from './until-stopped.js';
 
 /**
- * How many ops may run at once. It equals a bridge's maximum number of slots, because an op only waits for its task,
- * which has limits of its own.
+ * How many ops may run at once. It is as high as a bridge's maximum number of slots, so that it never holds a job back.
+ * An op only waits for its task, which has limits of its own.
  */
 const MAX_OPS = 64;
 

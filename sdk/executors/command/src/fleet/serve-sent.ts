@@ -140,7 +140,8 @@ function serve(options: Options, log: Logger): Promise<void> {
     replace: options.replace,
     sender: new Sender(),
     contact: (job) => contact.for(job),
-    // Jobs share an engine client, so that their uploads take turns. A corrected token takes effect without a restart.
+    // Jobs share an engine client, so that their uploads wait in one queue. The token is read on each call, so that a
+    // corrected token takes effect without a restart.
     engine() {
       const token = readToken(options['token-file']);
       const access = { gateway, token, ...(org !== undefined && { orgId: org }), [CONTACT]: contact.current };
@@ -172,8 +173,8 @@ function serve(options: Options, log: Logger): Promise<void> {
 }
 
 /**
- * Returns the task's path arguments with their defaults, for the task's attributes. `submit` uses them to detect that
- * the file into which it logs is among a job's inputs.
+ * Returns the task's path arguments with their defaults, for the task's attributes. `submit` uses them to warn if its
+ * own standard output or standard error is redirected to a file among a job's inputs.
  */
 function sentPathsOf({ inputs, defaults }: SentTask): JsonObject {
   const paths = ['file', ...inputs].map((name) => [name, defaults[name] ?? null] as const);

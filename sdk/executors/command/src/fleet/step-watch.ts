@@ -14,11 +14,14 @@ import { CANNOT_START, fieldsOf } from './task-op.js';
  * gateway.
  */
 const EXECUTOR_UNAVAILABLE_MS = 30_000;
-/** How long to wait for a cancelled step. The SDK gives a handler 10 s, and a program gets SIGKILL after 5 s. */
+/**
+ * How long to wait for a cancelled step. It is longer than the 5 s after which a program gets SIGKILL, and shorter than
+ * the 10 s that the SDK gives this op's handler to stop.
+ */
 const STOP_WITHIN_MS = 8_000;
 /**
- * The maximum length of the text that says why a job waits. A gateway truncates a long progress detail, but the sender
- * needs the suffix that follows this text.
+ * The maximum length of the text that says why a job waits. A gateway truncates a long progress detail, which would cut
+ * off the `CANNOT_START` suffix that the sender looks for.
  */
 const MAX_REASON_CHARS = 200;
 
@@ -58,8 +61,8 @@ export async function awaitStep(
       const view = client.isConnected && (await client.inspect('job', { id: step.jobId }).catch(() => undefined));
       if (view) requireUninterrupted(view.data);
       const { state, waiting, suspended_since: suspendedSince } = fieldsOf(view ? view.data : {});
-      // Do not update the block for a cancelled job, because its task must stay blocked after the job has left this
-      // host.
+      // Skip `block.update` for a cancelled step. The step no longer waits, so the update would unblock its task, which
+      // must stay blocked after the job has left this host.
       if (state === 'cancelled') continue;
       const { reason, message } = fieldsOf(waiting);
       const now = awakeClock.now();

@@ -9,8 +9,8 @@ import { CHUNK_BYTES, type PackedFile, versionOf } from './pack-content.js';
 
 export interface SingleFile extends PackedFile {
   /**
-   * The file's first and last bytes, which distinguish a file that has only grown from a longer version. If a file
-   * grows before its upload, a change between these bytes is not detected.
+   * The file's first and last bytes. If the file is longer when its upload starts, they show whether it was only
+   * appended to or was rewritten. A change between the two ends then goes undetected.
    */
   readonly edges: Buffer;
 }
@@ -29,8 +29,8 @@ export async function singleFileAt(real: string): Promise<SingleFile> {
 }
 
 /**
- * Yields the file's bytes, and fails if they changed during the read. A save by rename, an appended line or a new mode
- * leaves the bytes that were read as they are, so the read succeeds.
+ * Yields the file's bytes, and fails if they changed during the read. Renaming another file over it, appending to it or
+ * changing its mode does not affect those bytes, so the read still succeeds.
  * @param onChange called if the file has changed in a way that leaves the read intact
  * @throws TaskError `input_changed`, `invalid_args`, `file_error`
  */
@@ -61,18 +61,19 @@ export async function* readUntorn(file: SingleFile, onChange: () => void): Async
 }
 
 /**
- * Whether the file has kept its size, or has only grown. An upload's size is fixed before the upload starts, so a
- * longer version would be cut off.
+ * Whether the file still has its recorded size, or has only been appended to. The upload sends exactly the recorded
+ * number of bytes, so a file that was rewritten with longer content would be cut off.
  */
 async function fitsItsSize(handle: FileHandle, { stats, edges }: SingleFile): Promise<boolean> {
   const { ino, size } = await handle.stat({ bigint: true });
-  // A replaced file may differ anywhere, so it counts as grown only if `edges` holds all of the old one.
+  // A file with a new inode may differ anywhere, so it counts as appended to only if `edges` holds the whole old file.
   const mayHaveGrown = ino === stats.ino || stats.size <= CHUNK_BYTES;
   return size === stats.size || (mayHaveGrown && edges.equals(await edgesOf(handle, Number(stats.size))));
 }
 
 /**
- * Reads both ends of a file, because a format such as WAV or SQLite grows at its end but has its length in its header.
+ * Reads both ends of the file's first `size` bytes. The start is needed because formats such as WAV and SQLite update a
+ * length in their header when they grow, so their growth is not a plain append.
  */
 async function edgesOf(handle: FileHandle, size: number): Promise<Buffer> {
   return Buffer.concat([await bytesBefore(handle, Math.min(size, CHUNK_BYTES)), await bytesBefore(handle, size)]);

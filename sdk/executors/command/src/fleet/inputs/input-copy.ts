@@ -17,7 +17,10 @@ const SLICE_MS = 10;
 const BUFFER_BYTES = 512 * 1024;
 /** The most disk space that a file or folder takes beyond its length. */
 const BLOCK_BYTES = 64 * 1024;
-/** Copies get the usual modes, because programs such as tar and zip pass modes on. The folder above them is private. */
+/**
+ * Copies get ordinary modes and not private ones, because programs such as tar and zip store modes in their output.
+ * Other users still cannot read the copies, because the folder above them is private.
+ */
 const FILE_MODE = 0o644;
 const EXECUTABLE_MODE = 0o755;
 
@@ -30,7 +33,7 @@ export interface StagedInputs {
 export interface InputCopy {
   /** The task's arguments, as absolute paths. */
   readonly args: Readonly<Record<string, string | string[]>>;
-  /** Set if the program starts among its inputs. */
+  /** The program's working directory, if that is a folder among the copies of its inputs. */
   readonly cwd?: string;
   /**
    * Raises a session's limits by the size of the copies, so that only what the program adds counts against the limits.
@@ -87,8 +90,9 @@ export function startOf({ args, folders }: Pick<InputList, 'args' | 'folders'>):
 }
 
 /**
- * Creates the listed folders and files. The system calls are synchronous, because the thread pool costs more than most
- * of them. They touch only this host's state directory, and the loop pauses regularly so that other work can run.
+ * Creates the listed folders and files. The system calls are synchronous, because most of them take less time than a
+ * round trip through Node's thread pool. Blocking is acceptable because they touch only this host's state directory,
+ * and the loop regularly yields to the event loop.
  */
 async function unpack(list: InputList, paths: readonly string[], root: string, signal: AbortSignal): Promise<void> {
   let sliceEndsAt = 0;

@@ -50,9 +50,9 @@ async function copyStaged(
 }
 
 /**
- * Removes everything except `names` from the session, because programs read settings from the folders above their
- * files. The named files stay, because a repeated op needs them again.
- * @returns the paths of their content, which must only be read, because it may belong to the source cache
+ * Removes everything except `names` from the session's folder, because the task's program may load settings from any
+ * folder above its files. The named files stay, because a repeated op needs them again.
+ * @returns the path of each named file's content. Never write to it, because it may be an entry of the source cache
  */
 async function isolate(names: readonly string[], { sessionDir = '', workspace }: TaskContext): Promise<string[]> {
   const paths: string[] = [];

@@ -32,8 +32,8 @@ export class PackCache {
   constructor(private readonly store: () => FileStore) {}
 
   /**
-   * Returns the packs for these files; call `release` later. It is synchronous, so jobs that start together share
-   * packs.
+   * Returns the packs for these files. Pass them to `release` when the job has ended. This method is synchronous, so
+   * that a job always finds the packs of another job that has started at the same time.
    */
   take(files: readonly FoundFile[]): Pack[] {
     const planned = files.map((file) => ({ ...file, version: versionOf(file), bytes: Number(file.stats.size) }));
@@ -73,7 +73,7 @@ export class PackCache {
 
   /** Removes an upload from the store in the background. `close` waits for that. */
   discard(input: SharedInput): void {
-    // `store()` may throw, because the token may have become unreadable.
+    // Call `store()` inside the promise chain, because it throws if the token file has become unreadable.
     const removal = Promise.resolve()
       .then(() => input.remove(this.store()))
       .catch(() => undefined)

@@ -13,15 +13,18 @@ const TICK_MS = { fine: 20, coarse: 2_000 };
 
 export type PackedFile = Pick<FoundFile, 'real' | 'stats'>;
 
-/** Returns a fingerprint that differs after each change of a file, because no program can set the change time back. */
+/**
+ * Returns a fingerprint that differs after each change of a file. It includes the change time (ctime), which no program
+ * can set back.
+ */
 export function versionOf({ real, stats }: PackedFile): string {
   return `${stats.dev} ${stats.ino} ${stats.size} ${stats.mtimeNs} ${stats.ctimeNs} ${real}`;
 }
 
 /** @throws TaskError `input_changed`, `invalid_args`, `file_error` */
 export async function* readPack(files: readonly PackedFile[]): AsyncGenerator<Uint8Array> {
-  // Wait for one tick of the file system's clock before reading, because a write in the same tick as the input scan
-  // does not change the file's fingerprint.
+  // Wait for one tick of the file system's clock before reading. A write in the same tick as the input scan may leave
+  // the file's fingerprint unchanged, so the read must not begin until any further write would change it.
   await wait(files.some(({ stats }) => hasCoarseTimes(stats)) ? TICK_MS.coarse : TICK_MS.fine);
   let chunk = Buffer.allocUnsafe(CHUNK_BYTES);
   let filled = 0;

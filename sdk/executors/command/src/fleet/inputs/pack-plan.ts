@@ -4,7 +4,10 @@
  * not name.
  */
 
-/** These limits keep the number of packs small, because each costs a job one `stage` op. */
+/**
+ * How many earlier packs a job may reuse. This limit and `MAX_OWN`, on how many input paths and how many arguments get
+ * packs of their own, keep the number of packs small, because each pack costs the job one `stage` op.
+ */
 const MAX_REUSED = 16;
 const MAX_OWN = 8;
 /**

@@ -14,7 +14,7 @@ const UNCHECKED = 'the broker did not say when the job was submitted, so its inp
 
 export type CheckedJob = Pick<TaskContext, 'jobId' | 'task' | 'after' | 'terms'>;
 
-/** All jobs of a task share one instance. */
+/** Produces the warnings about changed inputs. All jobs of a task share one instance, and so one input history. */
 export class SavedCheck {
   #history: InputHistory | undefined;
 
