@@ -1,15 +1,15 @@
 /**
- * Tracks the mode of a coordinator:
+ * Tracks the mode of a chunked encode's coordinator:
  *
  * - `planning`: it is an ordinary job with a slot, until its first part is queued or the fleet has its request. If it
- *   gave the slot up earlier, the next video would take it.
- * - `waiting`: it waits for its parts or the fleet without a slot, until a probe, a cut or the delivery begins.
- * - `busy`: it runs probes and cuts, until shortly after the last one. They are too short for the queue, where they
- *   would leave runners idle. No whole-host job starts meanwhile.
- * - `delivering`: like `busy`, until the job ends or has to start over.
+ *   released the slot earlier, the job of the next video would take it.
+ * - `waiting`: it has no slot, and waits for its parts or the fleet.
+ * - `busy`: it has no slot, but runs short programs itself, such as ffprobe or the copy of one chunk's packets. Runners
+ *   would idle while such programs waited in the broker's queue. No whole-host job starts meanwhile.
+ * - `delivering`: it delivers its output. This is like `busy`, but lasts until the job ends or has to start over.
  *
- * Before its own work, the coordinator reports `busy`, waits until the broker pushes that report back without
- * `waiting`, and then waits for its disks.
+ * Before it works without a slot, the coordinator sends a progress report with `busy`. It waits until the broker sends
+ * that report back without a reason to wait (`waiting`), and then until the job's disks respond.
  */
 import type { JobDisks } from '../local/job-disks.js';
 import type { Reporter } from './reporter.js';
@@ -23,8 +23,8 @@ export class Modes {
   #mode: Mode = 'planning';
   #programs = 0;
   /**
-   * The id of the current span of time in the mode `busy`. It is unique across the job's executions, so that an old
-   * progress report is never taken for the current one.
+   * The id of the current or next busy period, which the job's progress reports carry as `busy`. It is unique across
+   * the job's executions, so that a report from an earlier period is never mistaken for one from this period.
    */
   #period = Date.now();
   #linger: NodeJS.Timeout | undefined;
@@ -45,7 +45,10 @@ export class Modes {
     if (this.#mode === 'planning' || this.#mode === 'delivering') this.#enter(this.#programs > 0 ? 'busy' : 'waiting');
   }
 
-  /** Runs a short program of the coordinator itself. */
+  /**
+   * Runs a short program, such as a probe, in the coordinator itself instead of queuing it as a part. A job without a
+   * slot first reports `busy`, and waits until the broker lets it work.
+   */
   async whileBusy<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
     clearTimeout(this.#linger);
     this.#programs += 1;

@@ -18,7 +18,7 @@ const TRANSFER_TEXTS = {
 } as const;
 
 export class Reporter {
-  /** The text after "waiting for", while the job waits for the fleet. */
+  /** Why the job waits for the fleet, if it does. The progress report shows this text after "waiting for". */
   waitingForFleet: string | undefined;
   outage: GatewayOutage | undefined;
   /** The latest report that the broker has pushed back. */
@@ -75,7 +75,8 @@ export class Reporter {
 
   /** Resolves when `echo` has changed, or on an abort. */
   async nextEcho(signal: AbortSignal): Promise<void> {
-    // Derive a signal, because each probe waits here, and an AbortSignal warns of more than ten listeners.
+    // Listen on a derived signal, because many probes may wait here at once, and Node warns when one AbortSignal has
+    // more than ten listeners.
     await once(this.#echoes, 'echo', { signal: AbortSignal.any([signal]) }).catch(() => undefined);
   }
 

@@ -1,10 +1,11 @@
 /**
- * Runs the parts of a chunked encode (`step` in the code) as ordinary local jobs, which are validated, sandboxed and
- * delivered whole. A part's id derives from its command, so a restarted coordinator finds the parts that kept running.
- * So does a later job that has taken over the folder of a failed one.
+ * Runs the parts of a chunked encode (`step` in the code) as ordinary local jobs, so each is validated and sandboxed,
+ * and its output appears only when complete. A part's id derives from its command, so a restarted coordinator finds the
+ * parts that kept running. So does a later job that has taken over the work folder of a failed job.
  *
- * A part's definition names its job and that job's attempt, which a retry increases and an interruption does not. The
- * broker refuses a known id with another definition, which tells the parts of this attempt from earlier ones.
+ * A part's arguments name the coordinator's job and its attempt number, which a retry increases and an interruption
+ * does not. The broker refuses to enqueue a known id with different arguments, so that refusal shows that the part
+ * belongs to an earlier job or attempt.
  */
 import { createHash } from 'node:crypto';
 import { appendFileSync, existsSync, readFileSync, rmSync, statSync } from 'node:fs';
@@ -124,9 +125,9 @@ export class StepJobs {
   }
 
   /**
-   * Returns `cancelled` if a user cancelled the job, or `interrupted` if the job is a step that was stopped with its
-   * parent's attempt. The abort signal does not show this, because it also fires when the broker abandons an execution
-   * that was disconnected too long, and starts another.
+   * Asks the broker whether the job was cancelled. Returns `cancelled` if a user cancelled it, `interrupted` if it is a
+   * step that was stopped with its parent's attempt, and otherwise undefined. The abort signal is no proof of a
+   * cancellation, because it also fires when the broker replaces an execution that was disconnected too long.
    */
   async cancellation(): Promise<'cancelled' | 'interrupted' | undefined> {
     const client = await this.#broker();
@@ -137,7 +138,7 @@ export class StepJobs {
     return isInterruptedStep(error) ? 'interrupted' : 'cancelled';
   }
 
-  /** When the whole job was submitted, in Unix milliseconds. */
+  /** Returns when the coordinator's own job was submitted, in Unix milliseconds. */
   async submittedAt(): Promise<number> {
     const { data } = await (await this.#broker()).inspect('job', { id: this.job.context.jobId });
     return (data as { readonly created_at: number }).created_at;

@@ -1,7 +1,7 @@
 /**
- * Checks the options of coders, formats, scaler and resampler ("AVOptions"). Each takes one word. An option is allowed
- * when an allowed coder, format or general class has it, when it is not refused by name, and when its value fits its
- * type. An option that takes text also needs an entry in TEXT_OPTIONS.
+ * Checks ffmpeg's "AVOptions": the options of encoders, decoders, formats, the scaler and the resampler. Each takes one
+ * value. An option is allowed if it belongs to an allowed ffmpeg component, is not in `REFUSED`, and has a value that
+ * fits its type. An option that takes text also needs an entry in `TEXT_OPTIONS`.
  */
 import { encoderParamsProblem } from './encoder-params.js';
 import { OPTION_GROUPS } from './tables/options.js';
@@ -167,7 +167,10 @@ const NARROWED: Readonly<Record<string, readonly [RegExp, string]>> = {
   segment_list_flags: [/^[\w+-]+$/, 'flags'],
 };
 
-/** A muxer option that names files. The caller checks it, because the names depend on the output. */
+/**
+ * A muxer option that affects which files the muxer writes or names. `checkAvOption` leaves its value to
+ * output-check.ts, because the file names depend on the output's name.
+ */
 export type NamedValue = {
   use: 'output' | 'derived-name' | 'prefix' | 'variant-map' | 'segment-format';
   option: string;
@@ -201,8 +204,9 @@ function knownTypes(): ReadonlyMap<string, ReadonlySet<string>> {
 }
 
 /**
- * Numeric options of encoders that no build in the tables has: hardware of other platforms (VideoToolbox, AMF, Media
- * Foundation) and libraries that distributions leave out (fdk-aac, OpenH264, VVenC).
+ * Additional allowed options, all numeric. They belong to encoders that the generated tables may lack: hardware
+ * encoders of other platforms (VideoToolbox, AMF, Media Foundation), and libraries that distributions leave out
+ * (fdk-aac, OpenH264, VVenC).
  */
 const EXTRA =
   'allow_sw require_sw realtime prio_speed power_efficient frames_before frames_after constant_bit_rate alpha_quality spatial_aq max_slice_bytes max_ref_frames ' +
@@ -216,7 +220,8 @@ export function refusedAvOption(name: string): string | undefined {
 }
 
 /**
- * Checks the option `name` (without specifier) and its value. Returns undefined if no allowed class has that option.
+ * Checks an AVOption and its value. `name` must have no stream specifier. Returns undefined if the option is unknown,
+ * or if only refused ffmpeg components have it.
  */
 export function checkAvOption(name: string, value: string): AvOptionVerdict | undefined {
   const reason = refusedAvOption(name);

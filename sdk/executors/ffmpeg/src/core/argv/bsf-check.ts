@@ -1,6 +1,7 @@
 /**
- * Checks chains of bitstream filters: `name=key=value:key=value,name2`, quoted as av_get_token does. The names come
- * from the tables. No option of a bitstream filter names a file, so values need only be printable.
+ * Checks chains of bitstream filters, `name=key=value:key=value,name2`, with the quoting rules of ffmpeg's
+ * av_get_token. Each filter must be listed in tables/names.ts. No option of a bitstream filter names a file, so values
+ * need only be printable.
  */
 
 import { type Cursor, readToken } from '@reelhost/media/filtergraph';

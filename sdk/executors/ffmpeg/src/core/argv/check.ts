@@ -1,7 +1,8 @@
 /**
- * Validates an argv: decides whether it may run in a session, and with which words. The validator is pure, except that
- * it inspects session files. It checks the words, splits them into files and options, checks each option and each file,
- * and last the argv as a whole (an output may not be an input). It stops at the first problem.
+ * Validates an argv: decides whether it may run in a session, and builds the arguments that actually run. The validator
+ * is pure, except that it inspects session files. It checks the words, splits them into files and options, checks each
+ * option and each file, and finally checks the argv as a whole (an output may not be an input). It stops at the first
+ * problem.
  */
 
 import { gpuKindOf, vaapiProblem } from '../gpu.js';
@@ -25,7 +26,7 @@ import { columnsFor } from './version.js';
 import { narrowed, PROTOCOL_WHITELIST, type Whitelists, wideningDenial } from './whitelists.js';
 import { checkWords } from './words.js';
 
-/** One argv for one tool in one session. `version` is the version that `ffmpeg -version` prints. */
+/** A request to validate an argv against a session's files. `version` is what `ffmpeg -version` reports. */
 export type ArgvQuestion = {
   tool: 'ffmpeg' | 'ffprobe';
   argv: readonly string[];
@@ -47,7 +48,7 @@ export type ArgvAllowance = {
   inputs: string[];
   /** Files that are written. Some may be templates (`frames/%04d.png`). */
   outputs: string[];
-  /** The pinned sources that ffmpeg may write. */
+  /** The pinned sources that this argv might overwrite. The caller replaces these pins with copies. */
   pinnedOutputs: string[];
   /** Names of the filters in all graphs. */
   filters: string[];
@@ -57,7 +58,7 @@ export type ArgvAllowance = {
   expectedDurationUs: number | undefined;
   /** Whether the argv has a -progress of its own. */
   wantsProgress: boolean;
-  /** A sentence for each option that was replaced for this release of ffmpeg. */
+  /** A notice for the user about each option that was replaced because this release of ffmpeg may lack it. */
   notices: string[];
 };
 

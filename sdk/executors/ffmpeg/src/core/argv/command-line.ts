@@ -1,8 +1,7 @@
 /**
  * Splits an argv into files and their options exactly as ffmpeg (`split_commandline`) and ffprobe (`parse_options`) do.
- * The number of words that an option takes decides everything: a word that is neither an option nor a value is an
- * OUTPUT FILE. The splitter therefore stops at the first option it does not know. A guess about its value would be a
- * guess about which words are files.
+ * ffmpeg treats every word that is neither an option nor an option's value as an output file. The splitter therefore
+ * refuses an unknown option: without knowing whether it takes a value, it cannot tell which words are files.
  */
 import { checkAvOption, refusedAvOption } from './av-options.js';
 import { LOCAL_OPTIONS } from './local-policy.js';

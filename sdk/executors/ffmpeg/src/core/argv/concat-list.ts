@@ -1,7 +1,7 @@
 /**
- * Reads a concat list as ffmpeg's concat demuxer does: a keyword up to the first blank, then strings as in
- * av_get_token. Allows only directives that cannot change how a file is opened. `option` could set any demuxer option,
- * even the protocol whitelist.
+ * Parses a concat list as ffmpeg's concat demuxer does: each line has a keyword, then arguments with the quoting rules
+ * of av_get_token. Only directives that cannot change how a file is opened are allowed. The directive `option` is
+ * refused, because it could set any demuxer option, even the protocol whitelist.
  */
 import { type Cursor, readToken } from '@reelhost/media/filtergraph';
 import { valueProblem } from './value-types.js';

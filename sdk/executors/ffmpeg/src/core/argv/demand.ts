@@ -1,14 +1,17 @@
 /**
- * Adds up the resources that one argv requests, over all its words, encoder parameters and filtergraphs. Each word may
- * be modest while the sum is not. This file bounds only numbers that the argv names; the sandbox bounds processes,
- * memory and disk.
+ * Adds up the threads, files and other resources that one argv requests in its options, encoder parameters and
+ * filtergraphs, because many small requests can make an excessive total. This file limits only the numbers that the
+ * argv states. The sandbox limits processes, memory and disk use.
  */
 import { parameterKey } from '@reelhost/media/internal';
 import type { Problem } from './verdict.js';
 
-/** The limits of one argv, by the rule that refuses an excess. */
+/** The limits on the totals of one argv. Each key is the rule under which an argv above that limit is refused. */
 export const LIMITS = {
-  /** Threads that options and encoder parameters name; ffmpeg itself advises against more than 16 for one coder. */
+  /**
+   * The total number of threads that options and encoder parameters may request. For comparison, ffmpeg advises against
+   * more than 16 for one encoder or decoder.
+   */
   'demand.threads': 256,
   /**
    * The maximum number of inputs and media-opening filters together. Each takes a file descriptor and, since ffmpeg 7,
@@ -38,7 +41,7 @@ const NAMES: Readonly<Record<Rule, string>> = {
 const THREADS = /threads$|^cpucount$/;
 /** Parameters of x265 and SVT-AV1 that set threads under another name. */
 const POOLS: ReadonlySet<string> = new Set(['pools', 'numa-pools', 'lp']);
-/** Options that set a number of pads: of any filter, or of the filter named before the dot. */
+/** The filter options that set a number of pads. An entry is `OPTION` for any filter, or `FILTER.OPTION` for one. */
 const PADS: ReadonlySet<string> = new Set(
   'inputs outputs nb_inputs concat.n concat.v concat.a interleave.n ainterleave.n select.n aselect.n'.split(' '),
 );
@@ -53,7 +56,9 @@ export class Demand {
     return this.#add('demand.inputs', 1);
   }
 
-  /** Counts an output, and the filter threads that each output has. */
+  /**
+   * Counts an output. It also counts the value of -filter_threads again, because each output gets that many threads.
+   */
   output(): Problem | undefined {
     return this.#add('demand.outputs', 1) ?? this.#add('demand.threads', this.#filterThreads);
   }
@@ -85,7 +90,8 @@ export class Demand {
   }
 
   #threads(name: string, value: string): Problem | undefined {
-    // x265 takes a list with a number for each processor, where "+", "-" and "*" stand for all, none and the rest.
+    // Split the value, because x265's `pools` lists a thread count for each processor. Entries without a number, such
+    // as "+" (all cores), "-" (none) and "*" (all remaining processors), count as 0.
     const counts = value.split(',').map((one) => (/^(auto|none|[-+*]|)$/.test(one.trim()) ? 0 : plainNumber(one)));
     let sum = 0;
     for (const count of counts) {

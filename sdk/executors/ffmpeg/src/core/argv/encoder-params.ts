@@ -1,7 +1,7 @@
 /**
- * Checks the value of -x264-params and similar options: `key=value` joined by `:`. The keys are on a list, because each
- * library also has keys that read or write files (stats, dump-yuv, cqmfile, csv, analysis-save, qpfile, film-grain
- * tables).
+ * Checks the value of -x264-params and similar options: `key=value` pairs joined by `:`. Only listed keys are allowed,
+ * because each encoder library also has keys that read or write files (stats, dump-yuv, cqmfile, csv, analysis-save,
+ * qpfile, film-grain tables).
  */
 import { parameterKey } from '@reelhost/media/internal';
 import { X264_KEYS, X265_KEYS } from './tables/encoder-keys.js';
@@ -10,9 +10,10 @@ import type { Problem } from './verdict.js';
 const words = (text: string): ReadonlySet<string> => new Set(text.trim().split(/\s+/));
 
 /**
- * The allowed parameter keys of x264. The list for x265 follows it. Each list has the library's own keys, then those
- * that take a string but open no file or are restricted by `GUARDS`, then names that only the library's command-line
- * program or other releases know. ffmpeg skips an unknown key with a warning.
+ * The allowed parameter keys of x264. Like `X265` below, the list has three groups: the generated keys, which take
+ * numbers; keys that take a string, but open no file or are restricted by `GUARDS`; and keys that only the library's
+ * command-line program or other releases know. The last group is harmless, because ffmpeg skips an unknown key with a
+ * warning.
  */
 const X264 = words(`
   ${X264_KEYS}
@@ -68,8 +69,8 @@ const WRITES_ANALYSIS = {
 };
 
 /**
- * The parameter keys of x264 and x265 that can open a file, each with the forms in which it is allowed. Even with the
- * prefix `no-` or without a value, a key that takes a file name opens a file, named "false" or "1".
+ * The parameter keys of x264 and x265 that can open a file, each with a pattern for its allowed forms. For a key that
+ * takes a file name, even `no-KEY` and a bare `KEY` are refused, because they open a file named "false" or "1".
  */
 const GUARDS: ReadonlyMap<string, { readonly allowed: RegExp; readonly advice: string }> = new Map(
   Object.entries({
@@ -137,7 +138,10 @@ function guardProblem(option: string, name: string, piece: string): Problem | un
   return { rule: 'params.value', message: `${name} ${guard.advice}` };
 }
 
-/** Whether a value of `zones` is safe. x264 parses the text after a zone's frame numbers as parameters again. */
+/**
+ * Whether a value of `zones` is safe. The text after each zone's frame numbers needs a check of its own, because x264
+ * parses it as further parameters.
+ */
 function isZones(option: string, value: string): boolean {
   return value.split('/').every((zone) => {
     const [first = '', last = '', ...pieces] = zone.split(',');

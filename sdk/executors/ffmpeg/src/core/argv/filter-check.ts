@@ -1,6 +1,6 @@
 /**
- * Checks a parsed filtergraph. Every filter and every option must be known. A value without a name belongs to the
- * option that the running ffmpeg would set. Files must exist in the session. Everything unknown is refused.
+ * Checks a filtergraph. Unknown filters and options are refused, and the files that it reads must exist in the session.
+ * A positional value is checked as the option that the installed ffmpeg would assign it to.
  */
 
 import type { Pair } from '@reelhost/media/filtergraph';
@@ -36,7 +36,8 @@ export type GraphContext = {
 export type CheckedGraph = { ok: true; text: string; stdout: boolean } | { ok: false; problem: Problem };
 
 /**
- * Demuxers that movie= and amovie= may use. They are set with format_opts, where the running version has that option.
+ * The demuxers that the filters movie= and amovie= may use. The list is passed in the filter's option `format_opts`, if
+ * the installed ffmpeg has that option.
  */
 const MOVIE_WHITELIST =
   'mov,matroska,mpegts,mp3,wav,aac,flac,ogg,avi,gif,image2,png_pipe,jpeg_pipe,webp_pipe,bmp_pipe,tiff_pipe,apng,flv,asf,mpeg,mxf,h264,hevc,m4v,ivf,w64,aiff,caf';
@@ -226,14 +227,14 @@ function fileUseProblem(use: FileUse, value: string, paths: SessionPaths): Probl
 }
 
 /**
- * Returns the format whitelist to append to the arguments of movie= or amovie=, if every version that may run accepts
- * it.
+ * Returns the format whitelist to append to the arguments of movie= or amovie=. Returns undefined for other filters,
+ * and if the installed ffmpeg may lack the option `format_opts`.
  */
 function whitelistFor(filter: GraphFilter, context: GraphContext): string | undefined {
   const { name } = filter;
   if (!WHITELISTED.has(name)) return undefined;
   if (filter.args.length === 0 || !hasOptionIn(name, 'format_opts', context.columns)) return undefined;
-  // The arguments may already end with a separator. A second one would add an empty value.
+  // Add no separator if the arguments already end with one, because a second one would add an empty value.
   const separator = /(^|[^\\])(\\\\)*:$/.test(filter.argsText) ? '' : ':';
   return `${separator}format_opts=format_whitelist=${MOVIE_WHITELIST.replaceAll(',', '\\,')}`;
 }

@@ -1,12 +1,12 @@
 /**
- * Lists the results of the manual review of ffmpeg's filters: refused filters, options that name files, refused
- * options, and harmless text options. A text option on none of these lists is refused until somebody reviews it, so a
- * new release of ffmpeg cannot open a hole.
+ * Lists the results of the security review of ffmpeg's filters: refused filters, options that name files, refused
+ * options, and harmless text options. A text option on none of these lists is refused until it has been reviewed, so an
+ * option that a new release of ffmpeg adds cannot open files unchecked.
  */
 
 export { FILE_OPTIONS, type FileUse } from '@reelhost/media/filtergraph';
 
-/** Filters that are always refused, with the reason. */
+/** Filters that are refused whatever their options, with the reason. A local job may use some (see local-policy.ts). */
 export const REFUSED_FILTERS: Readonly<Record<string, string>> = {
   sendcmd: 'it changes options of other filters while they run',
   asendcmd: 'it changes options of other filters while they run',

@@ -1,6 +1,6 @@
 /**
- * Reads the generated filter tables: the options of a filter, their types, and the option that a value without a name
- * sets in each version that may run.
+ * Looks up a filter in the generated tables: its options, their types, and which option each positional value sets. The
+ * positions differ between ffmpeg versions.
  */
 import { FILTERS } from './tables/filters.js';
 

@@ -1,7 +1,7 @@
 /**
- * Decides which demuxers and muxers an argv may use, which muxer an output name stands for, and which format whitelist
- * each input gets. A demuxer is on no list if it opens other files, the network or a device, or shows any text file as
- * video.
+ * Decides which demuxers and muxers an argv may use, which muxer an output's name selects, and which format whitelist
+ * each input gets. The lists of allowed demuxers omit those that open other files, the network or a device, and those
+ * that render any text file as video.
  */
 import { MUXER_EXTENSIONS } from './tables/names.js';
 import type { Problem } from './verdict.js';
@@ -65,12 +65,15 @@ export function canonicalDemuxer(name: string): string {
   return (Object.hasOwn(DEMUXER_ALIASES, name) ? DEMUXER_ALIASES[name] : undefined) ?? name;
 }
 
-/** Whether the demuxer must never be chosen by a file's content. */
+/**
+ * Whether ffmpeg must never select this demuxer by probing a file's content. whitelists.ts refuses a gateway's job that
+ * lists such a demuxer in -format_whitelist, unless the input's -f selects it.
+ */
 export function isRefusedDemuxer(name: string): boolean {
   return name === 'concat' || name === 'lavfi' || Object.hasOwn(REFUSED_DEMUXERS, name);
 }
 
-/** Why a demuxer may not be named, or undefined. */
+/** Returns a problem if the demuxer is not on the allowed lists, or else undefined. */
 export function demuxerProblem(format: string): Problem | undefined {
   if (MEDIA_DEMUXERS.includes(format) || RAW_DEMUXERS.includes(format) || Object.hasOwn(DEMUXER_ALIASES, format))
     return undefined;

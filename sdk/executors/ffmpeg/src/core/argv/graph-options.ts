@@ -21,7 +21,10 @@ export function isGraphOption(word: string): boolean {
   return SCRIPT_OPTIONS.has(withoutSpecifier(word));
 }
 
-/** The option with which this version of ffmpeg reads the graph of `word` from a file. */
+/**
+ * Returns the counterpart of the graph option `word` that reads the graph from a file in this version of ffmpeg. For
+ * `-vf`, that is `-filter_script:v` or `-/vf`.
+ */
 export function scriptOption(word: string, version: string): string {
   const columns = columnsFor(version);
   // Treat a git snapshot of unknown age as a release before 7.0.

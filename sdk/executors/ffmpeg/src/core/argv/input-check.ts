@@ -12,7 +12,7 @@ import type { Problem } from './verdict.js';
 /** How an input is opened. `glob` is true if the argv sets `-pattern_type glob`. */
 export type InputUse = { kind: InputKind; demuxer: string | undefined; glob: boolean };
 
-/** The name to run with (for a filtergraph: the checked text), or what is wrong. */
+/** The value to pass to -i, which for a lavfi input is the checked filtergraph, or the reason for a refusal. */
 export type InputVerdict = { ok: true; name: string } | { ok: false; problem: Problem };
 
 const no = (rule: string, message: string): InputVerdict => ({ ok: false, problem: { rule, message } });

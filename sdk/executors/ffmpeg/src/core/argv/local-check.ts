@@ -1,5 +1,5 @@
 /**
- * Checks the inputs and outputs of local jobs that stand for several files: `concat:`, HLS playlists and the tee muxer.
+ * Checks a local job's inputs and outputs that each refer to several files: `concat:`, HLS playlists and the tee muxer.
  */
 import { checkAvOption } from './av-options.js';
 import type { GivenFile } from './command-line.js';
@@ -16,7 +16,10 @@ export function joinedProblem(name: string, paths: SessionPaths): Problem | unde
   return firstProblem(name.slice('concat:'.length).split('|'), (part) => paths.input(part, 'media'));
 }
 
-/** Checks a playlist and all it names. A downloaded playlist is untrusted, so it must stay below its own folder. */
+/**
+ * Checks an HLS playlist and every file that it names. Those files must be below the playlist's folder, because a
+ * downloaded playlist is untrusted.
+ */
 export function hlsProblem(name: string, paths: SessionPaths, isVariant = false): Problem | undefined {
   const content = paths.content(name, MAX_LIST_BYTES);
   if (!content.ok) return content.problem;

@@ -1,7 +1,7 @@
 /**
- * Lists what a local job may use beyond a gateway's job. The user wrote the command, so only the media is untrusted.
- * Every file must still be known before the start, because the sandbox exposes no other. Nothing here opens the
- * network.
+ * Lists the options, filters and formats that a local job may use but a gateway's job may not. They are allowed because
+ * the user wrote the command, so only the media is untrusted. Every file must still be known before ffmpeg starts,
+ * because the sandbox exposes only known files. Nothing on these lists opens the network.
  */
 import { FILE_OPTIONS, type FileUse } from './filter-review.js';
 import { type OptionRule, tableFrom } from './option-policy.js';
@@ -30,13 +30,16 @@ export const LOCAL_OPTIONS: ReadonlyMap<string, OptionRule> = tableFrom(
   [{ names: 'vstats debug_ts benchmark_all dump hex', global: true, specifier: false }],
 );
 
-/** The two-pass log in the parameters of x264 and x265. */
+/** Matches `stats=FILE`, which names the two-pass log in the parameters of x264 and x265. */
 export const STATS_PARAMETER = /(?<=^|:)stats=([^:'\\]+)/g;
 
 /** The output names that are streams or devices instead of files. */
 export const STREAM_OUTPUTS: ReadonlySet<string> = new Set(['-', 'pipe:1', 'pipe:2', '/dev/null']);
 
-/** Demuxers that ffmpeg picks by extension or for rarer media. None opens another file. */
+/**
+ * Additional demuxers for a local input that the user named without -f: raw formats that ffmpeg picks by extension, and
+ * rare formats. None of them opens another file.
+ */
 export const LOCAL_DEMUXERS = 'rawvideo,s16le,alaw,mulaw,g722,dsf,iff,mpc,mpc8,shn,swf,nsv,dtshd,aa,dhav,bink,dds_pipe';
 
 type Uses = Readonly<Record<string, FileUse>>;

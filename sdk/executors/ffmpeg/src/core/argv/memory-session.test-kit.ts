@@ -2,8 +2,8 @@
 import type { FileFacts, SessionFiles } from './session-files.js';
 
 /**
- * The entry at each path. The prefixes `link:` and `special:` are a symbolic link and a FIFO, `linked:` a file with two
- * hard links; all else is content.
+ * The file content at each session path. Content that starts with `link:` simulates a symbolic link, `special:` a FIFO,
+ * and `linked:` a file with two hard links.
  */
 export type MemoryEntries = Readonly<Record<string, string>>;
 

@@ -1,11 +1,11 @@
-/** Defines the model of an accepted argv, and rebuilds the words to run from that model alone. */
+/** Defines the parsed form of an accepted argv. The argv that runs is rebuilt from this model alone. */
 import { utf8Bytes } from '@reelhost/sdk/unicode';
 import { withUpload } from '../gpu.js';
 import type { InputKind, OutputKind } from './format-policy.js';
 import { isGraphOption, MAX_ARGUMENT_BYTES } from './graph-options.js';
 import type { Whitelists } from './whitelists.js';
 
-/** An option in the words to run. */
+/** An accepted option. `words` are the arguments that ffmpeg receives for it. */
 export type ModelOption = { words: readonly string[]; name: string };
 
 /** An input: its own options and how it is opened. */
@@ -15,7 +15,10 @@ export type ModelInput = Whitelists & {
   options: readonly ModelOption[];
 };
 
-/** An output: its own options, and how its name is used. `durationUs` is its -t or -to in microseconds. */
+/**
+ * An output and its options. `kind` says whether `name` is one file or a template for several. `durationUs` is the
+ * value of its -t or -to in microseconds.
+ */
 export type ModelOutput = {
   name: string;
   kind: OutputKind;
@@ -51,7 +54,7 @@ export type RebuildOptions = {
   inFile?(option: string, graph: string): readonly string[];
 };
 
-/** The words to run, without the program. */
+/** Builds the argv to run from the model, without the program's name. */
 export function rebuildArgv(model: CommandModel, options: RebuildOptions = {}): string[] {
   const words = model.tool === 'ffmpeg' ? ['-nostdin', '-hide_banner'] : ['-hide_banner'];
   const skipped = new Set(['nostdin', 'hide_banner']);

@@ -1,7 +1,8 @@
 /**
- * Matches the names that a pattern stands for: numbered pictures, globs, and the `%d`, `%v` and `$Number$` of muxers. A
- * remote engine chooses both patterns and names, and a regular expression made from them could run for ever. This
- * matcher follows all ways through a pattern at once, in time proportional to the lengths of pattern and name.
+ * Matches file names against patterns: numbered pictures, globs, and the `%d`, `%v` and `$Number$` fields of muxers. It
+ * builds no regular expression from a pattern, because a remote engine client chooses both patterns and names, and
+ * could make one backtrack for ever. It tracks all possible matches at once, in time proportional to the lengths of
+ * pattern and name.
  */
 import { foldedPath } from './path-rules.js';
 import type { Problem } from './verdict.js';
@@ -75,8 +76,8 @@ function runEnds(name: string, starts: ReadonlySet<number>, run: RegExp, min: nu
 }
 
 /**
- * Returns a pattern for the file names that a name with `%d` or `%0Nd` stands for. Undefined unless the name has
- * exactly one such field, and no other `%` except the escape `%%`.
+ * Returns a pattern for the file names that a template with `%d` or `%0Nd` produces. The template must have exactly one
+ * such field, and no other `%` except the escape `%%`; otherwise the result is undefined.
  */
 export function numberPattern(name: string): NamePattern | undefined {
   const [before = '', after, ...more] = name.replaceAll('%%', '\0').split(/%(?:0?\d{1,2})?d/);
@@ -91,8 +92,8 @@ export function globPattern(name: string): NamePattern {
 }
 
 /**
- * Returns a pattern for the session paths that an output template can produce, in the form of `foldedPath`, or why the
- * template is invalid. `letters` are the `%` fields allowed besides `%d`, such as `v` for HLS variants.
+ * Returns a pattern for the paths that an output template can produce, or why the template is invalid. Test the pattern
+ * against results of `foldedPath`. `letters` are the `%` fields allowed besides `%d`, such as `v` for HLS variants.
  */
 export function outputPattern(
   path: string,
@@ -122,7 +123,7 @@ export function outputPattern(
   return { ok: true, pattern: new NamePattern(...pieces) };
 }
 
-/** Whether a muxer may fill in fields: `%d`, `%v`, `$Number$`. */
+/** Whether this part of a path may contain a field that a muxer fills in, such as `%d`, `%v` or `$Number$`. */
 export function isTemplate(part: string): boolean {
   return /[%$]/.test(part);
 }

@@ -1,6 +1,7 @@
 /**
- * Checks the value of one option and returns the words to run for it. The text of a filter script replaces its name:
- * ffmpeg then runs exactly the checked text, also in versions without the script options.
+ * Checks the value of one option, and returns the arguments that ffmpeg receives for it. A filter script is passed as
+ * its text instead of its file name, so that ffmpeg runs exactly the text that was checked, even in versions without
+ * the script options.
  */
 
 import { MAX_GRAPH_CHARACTERS } from '@reelhost/media/filtergraph';
@@ -26,7 +27,10 @@ export type OptionContext = GraphContext & { tool: 'ffmpeg' | 'ffprobe'; stdout:
 /** Whether an option is global, or belongs to an input or an output. */
 export type OptionPosition = 'global' | 'input' | 'output';
 
-/** Coders that no build in the tables has: hardware of other platforms, and libraries of other builds. */
+/**
+ * Additional allowed encoders and decoders, which the generated tables may lack because they need another platform's
+ * hardware or an optional library.
+ */
 const MORE_CODERS = new Set(
   (
     'h264_videotoolbox hevc_videotoolbox prores_videotoolbox aac_at alac_at mp3_at h264_amf hevc_amf av1_amf h264_mf hevc_mf av1_mf aac_mf mp3_mf h264_nvenc hevc_nvenc av1_nvenc libfdk_aac libopenh264 libkvazaar libvvenc liboapv ' +
@@ -35,7 +39,7 @@ const MORE_CODERS = new Set(
 );
 const KNOWN_ENCODERS = new Set(ENCODERS);
 const KNOWN_DECODERS = new Set(DECODERS);
-/** Names of codecs (not of one coder), which ffmpeg also takes for -c. */
+/** Codec names such as `h264`, which -c accepts in place of the name of an encoder or decoder such as `libx264`. */
 const CODEC_NAMES = new Set(
   'h264 hevc h265 vp8 vp9 av1 mpeg4 mpeg2video theora aac mp3 opus vorbis flac ac3 eac3 alac dts webvtt subrip ass mov_text png mjpeg gif webp prores dnxhd ffv1 rawvideo text jpeg2000 tiff bmp dvd_subtitle hdmv_pgs_subtitle dvb_subtitle eia_608'.split(
     ' ',
@@ -45,7 +49,7 @@ const CODEC_NAMES = new Set(
 const DEVICE_CODERS = /_(omx|v4l2m2m)$/;
 const REFUSED_CODERS = /^(libgme|vapoursynth|librsvg)$/;
 
-/** Returns the words to run for an option, or a denial. */
+/** Checks an option, and returns the arguments that ffmpeg receives for it, or a denial. */
 export function checkOption(
   option: GivenOption,
   position: OptionPosition,
@@ -72,7 +76,8 @@ export function checkOption(
   }
   if (rule.arity === 0) return { name, words: [word] };
   if (rule.value in VALUE_TYPES) {
-    // In a local job, check only a device index, which could name a file. ffmpeg itself rejects other bad values.
+    // Skip the pattern check in a local job, because ffmpeg itself rejects bad values. The exception is
+    // -hwaccel_device, whose value could name a file instead of a device number.
     if (context.paths.local !== undefined && rule.value !== 'index') return { name, words: [word, value] };
     const problem = valueProblem(rule.value as ValueType, value);
     return problem === undefined ? { name, words: [word, value] } : refused(problem);

@@ -1,7 +1,7 @@
 /**
  * Lists the allowed command line options of ffmpeg and ffprobe, and the values they take. An option is refused unless
- * it is on a list here or in av-options.ts. A test compares the number of words each option takes with real builds
- * (tables/cli.ts). Options whose number differs between versions are on no list.
+ * it is allowed here, in av-options.ts or, for a local job, in local-policy.ts. A test checks against real builds
+ * (tables/cli.ts) whether each option takes a value. An option that takes one in only some versions is refused.
  */
 import type { ValueType } from './value-types.js';
 
@@ -19,8 +19,8 @@ export type SpecialValue =
   | 'params-with-stats';
 
 /**
- * The shape of an option. `specifier`: it may end with one, such as `:v:0`. `global`: it belongs to no file and may
- * stand anywhere.
+ * The syntax of an option. `arity` is the number of values it takes. `specifier` says that its name may end with a
+ * stream specifier such as `:v:0`. `global` says that it belongs to no file and may appear anywhere.
  */
 export type OptionRule =
   | { arity: 0; global: boolean; specifier: boolean }
@@ -150,11 +150,12 @@ export function isWhitelist(name: string): boolean {
 }
 
 /**
- * The rule of the two whitelist options. They are options of libavformat, so the tables of the command line lack them.
+ * The syntax of -protocol_whitelist and -format_whitelist. They are not in `FFMPEG_OPTIONS` or `FFPROBE_OPTIONS`,
+ * because they are options of libavformat and not of the programs.
  */
 export const WHITELIST_RULE: OptionRule = { arity: 1, value: 'whitelist', global: false, specifier: false };
 
-/** Builds a table from lists of names. */
+/** Builds a map from option name to rule. `groups` lists the options with a value by type, and `flags` the rest. */
 export function tableFrom(
   groups: readonly { values: Partial<Record<ValueType | SpecialValue, string>>; global: boolean; specifier: boolean }[],
   flags: readonly { names: string; global: boolean; specifier: boolean }[],

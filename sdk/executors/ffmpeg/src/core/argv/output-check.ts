@@ -1,7 +1,7 @@
 /**
- * Checks an output and every other name that its muxer writes: numbered pictures, segments, lists, init segments,
- * master playlists, variants and two-pass logs. A template is kept as a pattern, so that an input which it would
- * overwrite is found.
+ * Checks an output and every other file that its muxer writes: numbered pictures, segments, lists, init segments,
+ * master playlists, variants and two-pass logs. A name template such as `out%d.png` is recorded as a pattern, so that
+ * the validator can detect an input that it would overwrite.
  */
 import type { NamedValue } from './av-options.js';
 import type { GivenFile } from './command-line.js';
@@ -21,7 +21,7 @@ export type NamedAt = { value: NamedValue; index: number };
 /** Default of -passlogfile. */
 const DEFAULT_PASS_LOG = 'ffmpeg2pass';
 
-/** Values of -flags that may ask for a pass. A number or "all" may include any flag. */
+/** Matches the values of -flags that may enable two-pass encoding. A number or "all" may include any flag. */
 const FIRST_OR_SECOND_PASS = /pass[12]|\d|all|max/;
 
 /** The first problem with the names of an output, or undefined. */
@@ -81,7 +81,10 @@ function nameProblem(
   }
 }
 
-/** ffmpeg numbers the pictures for a name such as `o%d.webp`, although `.webp` alone means one file. */
+/**
+ * Also checks and records an output such as `o%d.webp` as a picture sequence. ffmpeg writes numbered pictures for such
+ * a name, although the extension alone selects a muxer that writes one file.
+ */
 function numberedProblem(name: string, paths: SessionPaths): Problem | undefined {
   const template = outputPattern(name, '');
   if (!template.ok || template.pattern === undefined || !paths.looksLikeSequence(name)) return undefined;
@@ -105,8 +108,8 @@ function segmentFormatProblem(name: string, named: readonly NamedAt[]): Problem 
 }
 
 /**
- * Records the names that the HLS muxer always writes: `STEM0.vtt` and `STEM_vtt.m3u8` for subtitles, `init.mp4` or
- * `init_0.mp4` for fragments.
+ * Records the names of the extra files that the HLS muxer may write: `STEM0.vtt` and `STEM_vtt.m3u8` for subtitles, and
+ * `init.mp4` or `init_0.mp4` for fragmented MP4. STEM is the playlist's path without its extension.
  */
 function madeByHls(file: GivenFile, named: readonly NamedAt[], paths: SessionPaths): void {
   const stem = templatePieces(withoutExtension(foldedPath(file.name)));
@@ -214,7 +217,10 @@ function namedProblem(named: NamedValue, output: string, paths: SessionPaths): P
   }
 }
 
-/** Checks the name of a file beside the playlist. The muxer fills in `$Number$` and `%v`. */
+/**
+ * Checks and records a file whose name is relative to the playlist's folder, such as an init segment. The name may
+ * contain fields that the muxer fills in, such as `$Number$` and `%v`.
+ */
 function derivedNameProblem(value: string, output: string, paths: SessionPaths): Problem | undefined {
   const problem = pathProblem(value.replace(/^\$/, 'x'));
   if (problem !== undefined) return problem;
@@ -238,8 +244,8 @@ function prefixProblem(value: string): Problem | undefined {
 }
 
 /**
- * Checks the default names of an output's two-pass logs. No link may have such a name, because two-pass encoding writes
- * PREFIX-0.log and .mbtree files.
+ * Checks and records the two-pass logs that an output writes under default names, such as `ffmpeg2pass-0.log` and its
+ * `.mbtree` file. No link may have such a name, because ffmpeg would write through it.
  */
 function passProblem(file: GivenFile, paths: SessionPaths): Problem | undefined {
   for (const prefix of passLogs(file)) {

@@ -1,6 +1,6 @@
 /**
- * Decides from the text alone whether a word may name a session file: the rule for all session paths, and words that
- * ffmpeg would not read as names. session-paths.ts checks the disk.
+ * Decides from its text alone whether a word may name a session file. The word must follow the rules for all session
+ * paths, and must not look like a URL, a variable or a device. session-paths.ts checks the files on disk.
  */
 import { workspacePathProblem } from '@reelhost/sdk/workspace-path';
 import type { Problem } from './verdict.js';
@@ -34,8 +34,8 @@ export function normalPath(path: string): string {
 }
 
 /**
- * Returns the folded form of a path. Two paths with the same folded form are one file on a disk that ignores case,
- * composition and joiners.
+ * Folds a path for comparison, by removing differences of case, Unicode composition and zero-width joiners. Two paths
+ * with the same result are one file on a file system that ignores those differences.
  */
 export function foldedPath(path: string): string {
   return normalPath(path)

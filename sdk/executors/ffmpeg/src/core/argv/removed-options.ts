@@ -15,7 +15,10 @@ const SUCCESSORS: ReadonlyMap<string, string> = new Map([
 ]);
 const NUMBERED_MODES = ['auto', 'passthrough', 'cfr', 'vfr'];
 
-/** Returns the command with the options replaced that the ffmpeg releases in `columns` lack, and a notice for each. */
+/**
+ * Replaces the options that any of the ffmpeg releases in `columns` has removed (see version.ts). Returns the new
+ * command, and a notice for each replaced option.
+ */
 export function replaceRemoved(
   model: CommandModel,
   columns: readonly number[],

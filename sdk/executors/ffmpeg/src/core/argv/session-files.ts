@@ -1,6 +1,6 @@
 /**
- * Defines the port through which the validator inspects the session directory, its only source besides the arguments.
- * An adapter answers synchronously and never follows a symbolic link.
+ * Defines the interface through which the validator inspects the session directory. Apart from its arguments, the
+ * validator reads nothing else. An implementation must be synchronous, and must never follow a symbolic link.
  */
 
 /**
@@ -18,8 +18,8 @@ export type FileFacts =
 export type FileHead = { bytes: string; whole: boolean };
 
 /**
- * Port to the session directory. Paths are relative, `/`-separated, without `.`, `..` or empty parts; `''` is the
- * directory itself.
+ * Read-only access to the session directory. Paths are relative, `/`-separated, and without `.`, `..` or empty parts;
+ * `''` is the directory itself.
  */
 export interface SessionFiles {
   facts(path: string): FileFacts;

@@ -13,7 +13,7 @@ import type { Problem } from './verdict.js';
 
 type Written = { path: string; pattern: NamePattern | undefined; numbered: boolean };
 
-/** Extensions for which ffmpeg numbers the pictures. */
+/** Matches the picture extensions, with which ffmpeg treats a name such as `a%d.png` as a numbered sequence. */
 export const PICTURE =
   /^(png|jpe?g|jpe|jfif|bmp|dpx|exr|tiff?|tga|webp|ppm|pgm|pbm|pam|pfm|phm|gif|jls|j2k|j2c|jp2|jpx|jxl|qoi|sgi|ras|xwd|xbm|xpm|pcx|psd|dds|hdr|avif|pix|cin|ljpg|sun|im1|im8|im24|rgb|yuv|y|raw|svg|svgz|mng|ico|wbmp|apng|jps|mpo|pns|mpg[124]-img|ptx|pcc|pcd|jpc|im32|yuv10|cri|pgmyuv|sunras|rs|gem|img|ximg|timg|vbn|jxs|fits|xface)$/;
 
@@ -85,7 +85,7 @@ export class SessionPaths {
     const problem = pathProblem(path);
     if (problem !== undefined) return problem;
     const normal = normalPath(path);
-    // A list may name one clip ten thousand times. Check it once.
+    // Skip a file that was already checked, because a concat list may name one clip ten thousand times.
     if (use === 'data' ? this.#read.has(normal) : this.#media.has(normal)) return undefined;
     const facts = this.#files.facts(normal);
     const wrong = notAFile(facts, path);
@@ -131,7 +131,8 @@ export class SessionPaths {
     if (facts.kind === 'absent') return missing(path);
     if (facts.kind === 'symlink' || facts.kind === 'other') return SPECIAL[facts.kind];
     if (facts.kind === 'file') return { rule: 'path.kind', message: 'it is a file; name a folder' };
-    // Record the fonts as inputs, because a local job sees only its known inputs, and filters read folders for fonts.
+    // Record the folder's font files as inputs. A filter reads a folder to find fonts, and a local job's sandbox
+    // exposes only the recorded inputs.
     if (this.local !== undefined)
       for (const name of this.#files.names(normal))
         if (FONT.test(name)) this.#read.set(normalPath(`${normal}/${name}`), undefined);
@@ -180,7 +181,8 @@ export class SessionPaths {
 
   /**
    * Checks and records an output. With `pattern`, the path is a template, and ffmpeg may write any name that matches
-   * the pattern. With `numbered`, ffmpeg adds each stream's number to the name, so two outputs may share a prefix.
+   * the pattern. `numbered` allows two outputs to have the same path, as with a two-pass log's prefix, to which ffmpeg
+   * adds each stream's number.
    */
   output(path: string, pattern?: NamePattern, numbered = false): Problem | undefined {
     const problem = pathProblem(path);
@@ -196,8 +198,8 @@ export class SessionPaths {
     if (parent.kind === 'absent') {
       const blocked = this.#blockedFolder(folder);
       if (blocked !== undefined) return blocked;
-      // Record only the missing folders above the first one with a field such as `%v`, because the muxer creates the
-      // rest.
+      // Record the missing folder for the caller to create. If its path has a field such as `%v`, record only the
+      // folders above that field, because the muxer creates the rest.
       const given = folder.split('/');
       const template = pattern === undefined ? -1 : given.findIndex(isTemplate);
       const known = (template < 0 ? given : given.slice(0, template)).join('/');
@@ -214,7 +216,7 @@ export class SessionPaths {
     return undefined;
   }
 
-  /** Checks NAME.tmp, which some muxers write first and then rename. */
+  /** Checks that NAME.tmp is not a link or special file, because some muxers write it first and then rename it. */
   #temporaryProblem(normal: string): Problem | undefined {
     const problem = linkProblem(this.#files.facts(`${normal}.tmp`));
     return problem && { rule: problem.rule, message: `"${normal}.tmp" is in the way: ${problem.message}` };
@@ -225,12 +227,15 @@ export class SessionPaths {
     return this.#plainFolder(parentOf(normalPath(path)));
   }
 
-  /** Records the files that a muxer writes by itself, as a pattern for `foldedPath` names. No input may match it. */
+  /**
+   * Records a pattern for files that a muxer writes although the argv does not name them. `overlap` refuses an input
+   * whose `foldedPath` matches it.
+   */
   made(pattern: NamePattern): void {
     this.#made.push(pattern);
   }
 
-  /** Records that a muxer of this argv writes NAME.tmp before NAME. No input may have such a name either. */
+  /** Records that a muxer writes NAME.tmp before NAME, so that `overlap` also refuses an input named NAME.tmp. */
   withTemporaries(): void {
     this.#temporaries = true;
   }
@@ -250,7 +255,10 @@ export class SessionPaths {
     return undefined;
   }
 
-  /** Checks every folder that matches a template: none may be a link, and the last may contain regular files only. */
+  /**
+   * Checks the existing folders below `at` that match the path parts in `rest`, which may have fields such as `%v`.
+   * None may be a link, and the deepest ones may contain no links or special files.
+   */
   #plainFolders(at: string, rest: readonly string[]): Problem | undefined {
     const [part, ...further] = rest;
     if (part === undefined) return this.#plainFolder(at);
@@ -281,7 +289,7 @@ export class SessionPaths {
     return undefined;
   }
 
-  /** Whether the argv may write a file of this name. In doubt, the answer is true. */
+  /** Whether running the argv might write the file at this path. In doubt, the answer is true. */
   mayWrite(path: string): boolean {
     const folded = foldedPath(path);
     const patterns = [...this.#made, ...this.#written.flatMap(({ pattern }) => pattern ?? [])];
@@ -299,7 +307,8 @@ export class SessionPaths {
     for (const { path, pattern, numbered } of this.#written) {
       const folded = foldedPath(path);
       const facts = pattern === undefined ? this.#files.facts(path) : undefined;
-      // For a local job's plain output, rely on the inode, which tells whether clip.MP4 is clip.mp4 on the user's disk.
+      // For a local job's output that is not a template, compare only inodes and not names, because only the inode
+      // shows whether clip.MP4 and clip.mp4 are one file on the user's disk.
       const same =
         (readNames.has(folded) && (this.local === undefined || pattern !== undefined)) ||
         (facts?.kind === 'file' && readIds.has(facts.id)) ||

@@ -32,8 +32,8 @@ const ANYWHERE: readonly (readonly [RegExp, string])[] = [
 ];
 
 /**
- * The kind of a file that names other files, or undefined. `bytes` is the beginning of the file, one character per
- * byte. Only the text before the first NUL counts, as in ffmpeg.
+ * Returns a description such as "an HLS playlist" if the file names other files, or else undefined. `bytes` is the
+ * beginning of the file, one character per byte. Only the text before the first NUL counts, as in ffmpeg.
  */
 export function playlistKind(bytes: string): string | undefined {
   const own = withoutTags(bytes);

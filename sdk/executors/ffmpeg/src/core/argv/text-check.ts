@@ -29,7 +29,7 @@ class AnyPaths extends SessionPaths {
 
 /** The first mistake in an argv as the user typed it, if it has one. */
 export function checkText(argv: readonly string[]): Denial | undefined {
-  // `-version` and the like may run without the validator.
+  // Accept an argv with an informational option such as `-version`, because it may run without validation.
   if (argv.some((word) => word.startsWith('-') && EXIT_OPTIONS.has(word.slice(1)))) return undefined;
   const split = splitFfmpeg(argv, true);
   if (!split.ok) return split.denial;

@@ -1,6 +1,7 @@
 /**
- * Keeps a large job below the thread limit of its op. By default ffmpeg starts a thread for each CPU in every scaler
- * and video decoder, so an edit of 100 scaled cuts starts 3,000 threads on 32 CPUs. An ordinary job gets no option.
+ * Adds thread options that keep a large ffmpeg command below the thread limit of its op. By default ffmpeg starts a
+ * thread for each CPU in every scaler and video decoder, so an edit of 100 scaled clips starts 3,000 threads on 32
+ * CPUs. A command with few inputs and scalers is left unchanged.
  */
 import type { CommandModel, ModelOption } from './model.js';
 

@@ -1,14 +1,14 @@
 /**
- * Checks the shapes of option values. The patterns do not predict whether ffmpeg will accept a value. They make sure
- * that a value which is not text cannot be a file name, a URL or a piece of another language.
+ * Checks the syntax of option values. The patterns do not predict whether ffmpeg will accept a value. They make sure
+ * that an option whose type is not text cannot carry a file name, a URL or other syntax that ffmpeg would interpret.
  */
 import type { Problem } from './verdict.js';
 
 const NUMBER = /^[-+.(\w][-+.\w()*/^, :]*$/;
 const NAME = /^([A-Za-z0-9][\w.+-]*|-\d+)$/;
 /**
- * Names joined by `+`, `|` or `,`. A `-` belongs to a name and is no separator: two ways to read it would take
- * exponential time.
+ * Matches flag names joined by `+`, `|` or `,`. A `-` counts only as part of a name. If it could also be a separator,
+ * the regular expression could backtrack for exponential time.
  */
 const FLAGS = /^[-+]?\w[\w.-]*(?:[+|,]\w[\w.-]*)*$/;
 

@@ -4,13 +4,16 @@
  */
 
 /**
- * The reason for a refusal. `rule` is a stable name (docs/reference/argv-validator.md). `message` also tells the reader what to
- * do.
+ * The reason for a refusal. `rule` is a stable name (docs/reference/argv-validator.md). `message` says what is wrong
+ * and how to fix it.
  */
 export type Problem = {
   rule: string;
   message: string;
-  /** With `path.missing`: the file, which may be only a part of the word, or a line of a list. */
+  /**
+   * The missing file, for the rule `path.missing`. It can differ from the refused word, which may be a filtergraph or a
+   * concat list that names the file.
+   */
   missing?: string;
 };
 
@@ -32,12 +35,12 @@ export type Denial = {
 
 const SHOWN_CHARACTERS = 200;
 /**
- * How much is kept of each end of a long message. A message may quote a value as long as a filtergraph, and its end has
- * the fix.
+ * How many characters are kept at each end of a long message. A message may quote a value as long as a filtergraph. Its
+ * end is kept too, because that says how to fix the problem.
  */
 const MESSAGE_END_CHARACTERS = 600;
 
-/** Escapes the characters that a terminal obeys instead of showing. */
+/** Escapes control characters and text-direction marks, which a terminal would interpret instead of displaying. */
 export function visible(text: string): string {
   return text.replace(
     /[\u0000-\u001f\u007f-\u009f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g,
@@ -57,7 +60,7 @@ function abridged(message: string): string {
   return [...characters.slice(0, MESSAGE_END_CHARACTERS), '…', ...characters.slice(-MESSAGE_END_CHARACTERS)].join('');
 }
 
-/** Builds a denial: `<argument>: <message> [rule]`. */
+/** Builds a denial, whose message has the form `argv[INDEX] "WORD": MESSAGE (rule RULE)`. */
 export function denial(problem: Problem, index: number, argument: string): Denial {
   const word = shown(argument);
   const where = index < 0 ? 'argv' : `argv[${index}] "${word}"`;
@@ -72,7 +75,10 @@ export function denial(problem: Problem, index: number, argument: string): Denia
   };
 }
 
-/** The message for the user of a local job, who knows no session and no position in the argv. */
+/**
+ * Returns a denial's message for the user of a local job. It omits the rule, the position in the argv and the words "of
+ * the session", which mean nothing to that user.
+ */
 export function localMessage({ message }: Denial): string {
   return message.replaceAll(' of the session', '').replace(/^argv\[\d+\] | \(rule [\w.-]+\)$/g, '');
 }
