@@ -42,8 +42,9 @@ export function isTransientStoreAnswer(status: number, body: string): boolean {
 }
 
 /**
- * Returns a possibly empty suffix for an error message, with the server's own text in brackets and any usual fix. It
- * removes the values in `query`, the presigned URL's query, because servers echo requests.
+ * Returns a suffix for an error message: the server's own text in brackets, and a hint if a proxy has rejected the
+ * request as too large. The suffix may be empty. The secrets in `query`, the presigned URL's query string, are
+ * redacted, because a server may echo the request.
  */
 export function explainStoreAnswer(status: number, body: string, query: string): string {
   const { code, message } = fieldsOf(body);

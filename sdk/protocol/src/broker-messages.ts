@@ -24,8 +24,8 @@ export interface JobView {
   readonly id: string;
   readonly task: string;
   /**
-   * The job's arguments, or null if the peer might not be able to read them. On `reelhost.1` connections only `status`
-   * and the `inspect` of one job include them.
+   * The job's arguments, or null if they are too large or too deeply nested for the peer's JSON limits. On `reelhost.1`
+   * connections only `status` and the `inspect` of one job include them.
    */
   readonly args?: RawJson;
   readonly state: JobState;
@@ -56,7 +56,7 @@ export interface EndedJobs {
   readonly job_ids: readonly string[];
   /** The first 1,024 sessions that have closed. The counts above do not include sessions. */
   readonly session_ids: readonly string[];
-  /** How many of `done` were skipped. Absent before 0.5.0. */
+  /** How many of the `done` jobs completed without running, because of their `run_if`. Absent before 0.5.0. */
   readonly skipped?: number | undefined;
   /** When the latest of these jobs or sessions ended, in UTC ms. Absent before 0.5.0. */
   readonly last_ended_at?: number | undefined;
@@ -102,7 +102,7 @@ export interface ScheduleView {
 
 /** A schedule as `schedules` and `schedule_status` show it. */
 export interface DefinedScheduleView extends ScheduleView {
-  /** The arguments of each firing. Null if the peer might not be able to read them. */
+  /** The arguments of each firing. Null if they are too large or too deeply nested for the peer's JSON limits. */
   readonly args: RawJson;
   /** The cron expression, or the interval in milliseconds. */
   readonly expression: string | number;
@@ -177,7 +177,7 @@ export interface HelloOk extends Base<'hello_ok'> {
   readonly broker?: { readonly version: string; readonly generation: number; readonly instance: string };
   /** Absolute path of the folder in which all session directories are. */
   readonly sessions_dir?: string;
-  /** The broker understands `working` in a report. */
+  /** The broker accepts the field `working`, by which a report says that some of the job's work still runs. */
   readonly accepts_working?: boolean;
   readonly limits?: {
     readonly max_frame_bytes: number;
@@ -219,7 +219,7 @@ export interface WireError {
 export interface DependencyView {
   readonly job_id: string;
   readonly state: 'completed' | 'discarded' | 'cancelled';
-  /** Also true for a completed job whose program failed. */
+  /** Whether the dependency did not succeed. It is true even in the state `completed` if the job's program failed. */
   readonly failed: boolean;
   /** The dependency was completed without running, because of its `run_if`. */
   readonly skipped?: boolean;
@@ -246,8 +246,8 @@ export interface Execute extends Base<'execute'> {
   /** The job's timeout, if `timeout_ms` was cut to fit a 32-bit timer. `readPush` returns it as `timeout_ms`. */
   readonly full_timeout_ms?: number;
   /**
-   * Set if a supervisor replaces the executor when a job keeps running past its timeout. The executor should keep such
-   * a job's slot occupied.
+   * Set if a supervisor replaces the executor when a job keeps running past its timeout. The executor should then keep
+   * the job's slot occupied for as long as the work runs, so that the broker can see that it is overdue.
    */
   readonly timeout_enforced?: boolean;
   readonly attempt?: number;
@@ -281,7 +281,7 @@ export interface Execute extends Base<'execute'> {
   readonly session_id?: string;
 }
 
-/** The request to stop a job; `reason` only on a `reelhost.1` connection. */
+/** The message that tells an executor to stop a job. `reason` is sent only on a `reelhost.1` connection. */
 export interface CancelExecution extends Base<'cancel_execution'> {
   readonly reservation_id: string;
   readonly execution_id: string;

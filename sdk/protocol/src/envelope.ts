@@ -20,8 +20,8 @@ export type EnvelopeResult =
 const QUOTE = 34;
 
 /**
- * Indices into a text, four per member: start and end of the key, start and end of the value. The key's start is
- * inverted (`~start`) if the key has escapes.
+ * The positions of a JSON object's members in its text. Each member takes four indices: the start and end of its key,
+ * and the start and end of its value. The key's start is inverted (`~start`) if the key has escapes.
  */
 type Members = readonly number[];
 
@@ -67,7 +67,7 @@ function nameOf(text: string, members: Members, at: number): string {
   return start < 0 ? (JSON.parse(text.slice(~start - 1, end + 1)) as string) : text.slice(start, end);
 }
 
-/** The position of a member among the indices, or -1. */
+/** Returns the offset in `members` of the four indices of the member `name`, or -1 if there is no such member. */
 function find(text: string, members: Members, name: string): number {
   const { length } = name;
   for (let at = 0; at < members.length; at += 4) {

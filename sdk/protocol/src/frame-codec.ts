@@ -32,7 +32,7 @@ export class FrameReader {
     return this.#maxFrameBytes;
   }
 
-  /** Changes the limit for all frames that were not taken yet. */
+  /** Changes the limit for all frames that `next` has not yet returned. */
   set maxFrameBytes(bytes: number) {
     this.#maxFrameBytes = bytes;
   }
@@ -42,7 +42,7 @@ export class FrameReader {
     return this.#to - this.#from;
   }
 
-  /** Adds received bytes. The chunk may be kept until the frames in it are taken. */
+  /** Adds received bytes. The reader may keep `chunk` without copying it, until `next` has returned all its frames. */
   push(chunk: Uint8Array): void {
     if (this.fault !== undefined || chunk.length === 0) return;
     const pending = this.pendingBytes;
@@ -120,7 +120,8 @@ export function encodeFrames(texts: readonly string[]): Buffer {
   for (const text of texts) characters += HEADER_BYTES + text.length;
   if (characters <= JOINED_CHARACTERS) {
     const bytes = Buffer.from(GAP + texts.join(GAP));
-    // As many bytes as characters means ASCII, so byte and character positions are the same.
+    // If the byte count equals the character count, all texts are ASCII. Their lengths are then byte counts, so the
+    // headers can be written straight into the gaps.
     if (bytes.length === characters) return withHeaders(bytes, texts);
   }
   return encodeApart(texts);

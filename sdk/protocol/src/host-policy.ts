@@ -81,13 +81,13 @@ export interface ExecutorPolicy extends TaskPolicy {
    */
   readonly flushes_steps?: boolean | undefined;
   /**
-   * While the executor is disconnected, the ops that it last listed wait for it, because the supervisor will restart
-   * it.
+   * While the executor is disconnected, jobs for the ops that it last registered wait for it and go to no other
+   * executor. Set it if a supervisor will restart the executor.
    */
   readonly keeps_ops?: boolean | undefined;
   /**
-   * An id that marks a resident executor, whose process holds the resources in `uses` for its whole life. When the id
-   * changes, the broker forgets the executor's tasks and starts the executor once.
+   * Makes this a resident executor, whose process holds the resources in `uses` for its whole life. When the id
+   * changes, the broker forgets the executor's tasks and has it started once, so that it registers them again.
    */
   readonly resident_id?: string | undefined;
   /** Identifies the current or next process of a resident executor. That process's hold ends when this id changes. */
@@ -119,8 +119,8 @@ export interface HostPolicy {
   /** Drains all executors. */
   readonly draining?: boolean | undefined;
   /**
-   * Makes an exception to a client's `passive_wait`: the jobs that the waiting job has submitted itself do start.
-   * `stop --drain` needs this.
+   * Lets a job that waits with `passive_wait` finish during a pause or a drain, by starting the awaited jobs that it
+   * has submitted itself. Such a wait normally starts no new job then. `stop --drain` sets this.
    */
   readonly starts_own_jobs?: boolean | undefined;
 }
@@ -153,7 +153,7 @@ export function readUses(value: unknown): ResourceCounts | string {
   return entries.length > MAX_USED_RESOURCES ? `uses has more than ${MAX_USED_RESOURCES} entries` : readCounts(entries);
 }
 
-/** Why a host with these resources can never grant a request, or undefined. */
+/** Returns an error message if `uses` names a resource that the host lacks, or more units than the host has. */
 export function usesFault(uses: ResourceCounts, resources: ResourceCounts): string | undefined {
   for (const [name, count] of Object.entries(uses)) {
     if (!Object.hasOwn(resources, name)) {

@@ -25,7 +25,7 @@ export interface WaitingView {
   /** The ids of at most ten jobs that block this job. */
   readonly jobs?: readonly string[];
   readonly resources?: readonly string[];
-  /** Why the job cannot start while the requesting client's own job waits for it. */
+  /** Describes the deadlock, if the requesting client runs within a job and its wait for this job can never end. */
   readonly endless?: string;
 }
 
@@ -181,14 +181,17 @@ const stats = object(
     },
     /** Waiting parts and steps of other jobs. Absent if there are none. */
     waiting_parts: number,
-    /** Queued jobs that start even during a pause or a stop, for a running job. Absent if there are none. */
+    /**
+     * How many queued jobs would start even during a pause or a stop, because a running job waits for them. Absent if
+     * there are none.
+     */
     needed_jobs: number,
     /**
      * Like `needed_jobs`, but for `stop --drain`, which also starts the jobs that a script has submitted itself and
      * waits for. Absent if there are none.
      */
     needed_by_drain: number,
-    /** How much of `journal.jobs` and `counters` is due to steps. */
+    /** The same counts as in `journal.jobs` and `counters`, but for steps only. Those totals include the steps. */
     steps: object({ jobs: record(number), counters: record(number) }),
     /** Work that should have stopped, and is overdue or blocks other jobs. Absent if there is none. */
     stuck_work: list(
@@ -196,7 +199,7 @@ const stats = object(
         ...{ job_id: text, execution_id: text, task: text, executor: text },
         /** The work's job has ended, or has gone on to another attempt. */
         detached: flag,
-        /** The work has outlasted its timeout and `stop_sec`, on an executor with `timeout_sec`. */
+        /** The work still runs `stop_sec` after its timeout. This applies only to an executor with `timeout_sec`. */
         overdue: flag,
         /** The work has been stopping for a minute, and jobs wait behind it. */
         blocking: flag,
@@ -210,7 +213,10 @@ const stats = object(
         executor: text,
         /** The job would run again after a graceful interruption. */
         repeatable: flag,
-        /** `starting` from standby, `away` while its executor may resume it, or `stopping` after a cancel or timeout. */
+        /**
+         * `starting`: the job's executor is starting from standby. `away`: the executor is disconnected and may still
+         * resume the job. `stopping`: the work still runs after a cancel or a timeout.
+         */
         reason: text,
       }),
     ),

@@ -20,12 +20,18 @@ export const BENCHMARK_TASK = 'reelhost.benchmark.run.v1';
 
 /** The prefix of the ops that run offered tasks. For example, the op `task.ocr` runs the task `ocr`. */
 export const TASK_OP_PREFIX = 'task.';
-/** A task without jobs. Its attribute `offers` lists the `OfferState` of each task that the host offers. */
+/**
+ * A task that is registered only for its attribute `offers`, and never runs a job. The attribute lists the `OfferState`
+ * of each task that the host offers.
+ */
 export const OFFERS_TASK = 'reelhost.offers.v1';
 
 const BENCHER_QUEUE = 'bencher';
 
-/** Who submitted a job. `schedule` means a schedule of the CLI. A program's schedule counts as that program. */
+/**
+ * Who submitted a job. `schedule` means a schedule that the CLI declared. The jobs of a schedule that another program
+ * declared count as that program's.
+ */
 export type Submitter = 'cli' | 'watch' | 'schedule' | 'bridge' | 'program';
 
 /** Identifies a client by the `software` of its `hello`. The result grants no rights. */
@@ -60,7 +66,10 @@ export function isRemoteWork(task: string, queue: string, sessionId: string | nu
   return sessionId !== null || isBencherJob(task, queue);
 }
 
-/** Whether the opener of a session with these labels never writes to a staged file. Only the bridge promises that. */
+/**
+ * Whether the client that opened a session with these labels never writes to a staged file, so that cached sources can
+ * be pinned safely. Only the bridge guarantees that.
+ */
 export function leavesSourcesUnchanged(labels: Readonly<Record<string, unknown>>): boolean {
   return labels['remote'] === 'gateway';
 }

@@ -24,9 +24,12 @@ export interface Probe {
   readonly streams: readonly Stream[];
   /** The first packets of the main video. */
   readonly packets: readonly Packet[];
-  /** The main video's last packets, if the format can have pauses and the file's end is intact. */
+  /**
+   * The main video's last packets. They are read only for formats in which one frame can stay on screen for a long
+   * time. The list is empty if the file's end is damaged or cannot be located.
+   */
   readonly lastPackets?: readonly Packet[];
-  /** The main video's first frames, because containers often omit interlacing and HDR metadata. */
+  /** The main video's first frames. They are sampled because containers often omit interlacing and HDR metadata. */
   readonly frames: readonly {
     readonly width?: number;
     readonly height?: number;
@@ -62,7 +65,7 @@ export function demuxerOf({ format }: Probe): string {
   return format.format_name?.split(',')[0] ?? '';
 }
 
-/** The first side data of a stream or of the sampled frames whose type contains `type`. */
+/** Returns the first side data entry whose type contains `type`. It searches the stream, then the sampled frames. */
 export function sideDataOf({ frames }: Probe, stream: Stream, type: string): SideData | undefined {
   const all = [stream, ...frames].flatMap(({ side_data_list }) => side_data_list ?? []);
   return all.find((data) => String(data['side_data_type']).includes(type));

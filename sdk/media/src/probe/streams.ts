@@ -43,7 +43,10 @@ export interface Stream {
   readonly lastSec?: number;
   /** How much audio an edit list hides at the start. */
   readonly hiddenSec?: number;
-  /** The highest channel count and sample rate, and whether the rate changes. Set only if the format changes midway. */
+  /**
+   * Set only if the audio's channel count or sample rate changes within the track. It holds the highest value of each,
+   * and whether the sample rate changes.
+   */
   readonly changesUpTo?: { readonly channels: number; readonly rateHz: number; readonly rateChanges: boolean };
 }
 
@@ -54,7 +57,7 @@ export function numberOf(text: string | number | undefined): number {
   return Number.isFinite(value) ? value : 0;
 }
 
-/** Looks up a tag regardless of case, in which containers differ. `key` must be in lower case. */
+/** Looks up a tag case-insensitively, because containers capitalise tags differently. `key` must be in lower case. */
 export function tagOf(tags: Tags | undefined, key: string): string | undefined {
   return Object.entries(tags ?? {}).find(([name]) => name.toLowerCase() === key)?.[1];
 }
@@ -70,8 +73,8 @@ export function tracksOf(streams: readonly Stream[], type: string): Stream[] {
 }
 
 /**
- * Whether this ffmpeg can decode a stream. It requires a pixel or sample format, which ffprobe learns from the decoder
- * and lacks for a track that is announced but empty.
+ * Whether this ffmpeg can decode a stream. A stream without a pixel or sample format counts as undecodable: ffprobe
+ * gets that format from the decoder, so it reports none for a track that is declared but has no data.
  */
 export function isDecodable(stream: Stream, capabilities?: Capabilities): boolean {
   const { codec_name: codec, pix_fmt, sample_fmt, width, channels } = stream;
@@ -84,7 +87,10 @@ export function defaultOf(tracks: readonly Stream[]): Stream | undefined {
   return tracks.find(({ disposition }) => disposition?.['default'] === 1) ?? tracks[0];
 }
 
-/** The video to encode. A remux can turn cover art into an ordinary track, so image codecs come last. */
+/**
+ * Returns the video track to encode. It picks an MJPEG or PNG track only if there is no other, because a remux can turn
+ * cover art into an ordinary track.
+ */
 export function mainVideo(streams: readonly Stream[]): Stream | undefined {
   const videos = tracksOf(streams, 'video').filter((stream) => isDecodable(stream));
   return (
@@ -102,7 +108,10 @@ export function describe(stream: Stream): string {
   return `${kind} ${index}${facts.length === 0 ? '' : ` (${printable(facts.join(', '))})`}`;
 }
 
-/** The codec's name, or its tag where that says more. ffprobe prints a missing tag as `[0][0][0][0]`. */
+/**
+ * Returns the codec's name, or else its tag. For a data stream it prefers a printable tag, which is more specific.
+ * ffprobe prints a missing tag as `[0][0][0][0]`.
+ */
 export function codecOf({ codec_type, codec_name, codec_tag_string }: Stream): string | undefined {
   const tag = codec_tag_string === '[0][0][0][0]' ? undefined : codec_tag_string;
   return codec_type === 'data' && !tag?.includes('[') ? (tag ?? codec_name) : (codec_name ?? tag);

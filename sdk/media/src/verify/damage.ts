@@ -14,8 +14,8 @@ export interface Tolerance {
   readonly undecodablePackets: number;
   readonly corruptPackets: boolean;
   /**
-   * The condition under which a Matroska file may end within a block, as recorders often leave it. It is `always` if
-   * the file states no length, and otherwise `if_reached`, which requires the output to have the stated length.
+   * When to tolerate a Matroska file that ends in the middle of a block, as live recordings often do. It is `always` if
+   * the file states no duration. Otherwise it is `if_reached`: only if the output reaches the stated duration.
    */
   readonly partialBlock?: 'always' | 'if_reached';
 }
@@ -42,7 +42,10 @@ const LEVEL = /^((?:\[[^\]\n]{1,120}\] ){0,3}?)\[(info|warning|error|fatal)\] /;
 const BYTE_STREAM = /^(?:mpeg|mpegts|avi|mp3|flac|aac|e?ac3|dts)$/;
 const TS_PACKET_BYTES: readonly number[] = [188, 192, 204];
 
-/** Finds truncation before the encode, in formats for which ffprobe adapts the duration to the size of the file. */
+/**
+ * Detects a truncated AVI, MPEG-TS or WAV file before the encode. Checking the output's duration would miss it, because
+ * ffprobe reports only the duration of the data that is left.
+ */
 export function truncationOf(probe: Probe): MediaError | undefined {
   const { label, streams, format, packets } = probe;
   const demuxer = demuxerOf(probe);
@@ -84,7 +87,10 @@ export function toleranceOf(probe: Probe): Tolerance {
   };
 }
 
-/** Reads a log that was written with `-loglevel repeat+level+info`. */
+/**
+ * Finds the signs of a truncated or damaged input in ffmpeg's log, except those that `tolerance` allows. The log must
+ * have been written with `-loglevel repeat+level+info`.
+ */
 export function complaintsIn(log: string, tolerance: Tolerance): Complaints {
   const all = log.split(/[\r\n]/).flatMap((line) => {
     const [prefix, component, level] = LEVEL.exec(line) ?? [];

@@ -1,4 +1,4 @@
-/** Derives what an output must contain from what its input announces, as far as that can be believed. */
+/** Derives the tracks and durations that an output must have from its input's metadata, where that is reliable. */
 import { frameRateOf } from '../plan/frame-rate.js';
 import type { Container, Track } from '../plan/step.js';
 import { demuxerOf, isEstimated, type Probe, statesDuration } from '../probe/result.js';
@@ -10,12 +10,13 @@ export interface Length {
   /** The duration in seconds, or zero if it is unknown. */
   readonly durationSec: number;
   /**
-   * Whether the duration is reliable. If not, a healthy file can fall short of it, and a shortfall alone is a notice.
+   * Whether the duration is reliable. If it is not, a healthy input can give a shorter output, so a shorter output
+   * alone causes a notice and not an error.
    */
   readonly isFirm: boolean;
   /**
-   * The time from the input track's first packet to its last, or zero if unknown. An output that is at least this long
-   * needs no notice.
+   * The time from the input track's first packet to its last, or zero if unknown. An output that is shorter than
+   * `durationSec` but at least this long has lost no packets, so it gets no `shorter` notice.
    */
   readonly packetSpanSec?: number;
 }
@@ -34,7 +35,10 @@ export interface Expected extends Length {
 
 /** The usual minimum tolerance for a duration, which covers the priming and padding of audio codecs. */
 export const MIN_SLACK_SEC = 0.25;
-/** The tolerance for FLAC. It states its exact length, so a lost frame can be told apart from an appended tag. */
+/**
+ * The tolerance for FLAC, whose header states the exact duration. It is small so that the duration reveals a lost
+ * frame, which ffmpeg's log does not distinguish from a harmless tag at the end of the file.
+ */
 const FLAC_SLACK_SEC = 0.01;
 const SLACK_FRAMES = 2;
 
@@ -95,7 +99,8 @@ export function endOf(probe: Probe, stream: Stream): number {
   }
   // Ignore the stream's duration in ASF, FLV and RealMedia, which give each stream the duration of the whole file.
   if (/^(?:asf|flv|rm)$/.test(demuxer) || numberOf(stream.duration) <= 0) return 0;
-  // A fragmented MP4 has no frame count, and its duration counts from zero wherever it starts.
+  // Do not add the start time for a fragmented MP4, because its duration already counts from time zero. Such a file is
+  // recognised by its missing frame count.
   if (demuxer === 'mov' && stream.nb_frames === undefined) return numberOf(stream.duration);
   return numberOf(stream.start_time) + numberOf(stream.duration);
 }

@@ -1,4 +1,4 @@
-/** Checks an output against its plan. The input's faults come first, because they explain the output's. */
+/** Checks an output against its plan. Faults of the input are reported first, because they explain a bad output. */
 import { MediaError } from '../media-error.js';
 import type { Notice } from '../notice.js';
 import type { Plan } from '../plan/plan.js';
@@ -84,7 +84,10 @@ function faultOf(
   return damage ? new MediaError('input_damaged', `${label} is damaged: ${damage}`) : undefined;
 }
 
-/** The output's stream for each planned one. Muxers keep the order within a type only. */
+/**
+ * Returns the output's stream for each planned stream, or undefined where it is missing. It matches by type and codec
+ * and not by index, because muxers keep the order only among streams of one type.
+ */
 function matchStreams(expected: Expected, output: Probe): (Stream | undefined)[] {
   const left = [...output.streams];
   return expected.streams.map(({ type, codec }) => {
@@ -98,8 +101,8 @@ function matchStreams(expected: Expected, output: Probe): (Stream | undefined)[]
 }
 
 /**
- * Returns a notice if the output is longer than the input states. That is no error, because the header of concatenated
- * files describes only the first.
+ * Returns a notice if the output is longer than the input states. That is not an error, because the input may be
+ * several concatenated files, and its header then describes only the first.
  */
 function excessOf({ statedSec, slackSec }: Expected, output: Probe): Notice[] {
   const madeSec = numberOf(output.format.duration);
