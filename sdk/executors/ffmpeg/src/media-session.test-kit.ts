@@ -185,7 +185,9 @@ function makeSession(dir: string, services: MediaServices): MediaSession {
   };
 }
 
-/** The code of the TaskError an op ends with, or what it answered instead. */
+/**
+ * Returns the code of the TaskError with which an op fails. If the op succeeds, returns `succeeded: ` and its result.
+ */
 export async function codeOf(work: Promise<unknown>): Promise<string> {
   try {
     return `succeeded: ${JSON.stringify(await work).slice(0, 300)}`;

@@ -7,10 +7,10 @@ import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, read
 import { join } from 'node:path';
 import type { FileFacts, FileHead, SessionFiles } from './core/argv/session-files.js';
 
-/** The files of pinned sources, by session path. */
+/** Maps the path of each pin in the session to the cached file that it links to. */
 export type Pins = ReadonlyMap<string, string>;
 
-/** The session files below `directory`, which is a real path. */
+/** Returns the validator's view of the files in `directory`, whose path must have its symbolic links resolved. */
 export function sessionFiles(directory: string, pins: Pins = new Map()): SessionFiles {
   return {
     facts: (path) => factsOf(directory, path, pins),

@@ -1,9 +1,9 @@
 /**
- * Keeps the toolchain usable while the executor runs.
+ * Keeps the toolchain (ffmpeg, ffprobe, the fonts and the sandbox) usable while the executor runs.
  *
- * Systems clean temporary folders, so missing scratch files are made again before each job and each program. If ffmpeg
- * or its sandbox cannot start, that is a fault of the host: it is reported, and the toolchain is reopened until it
- * works. A sandbox that is weaker than the previous one is never accepted.
+ * Systems clean temporary folders, so missing scratch files are recreated before each job and each program. If ffmpeg
+ * or its sandbox cannot start, the watch reports a fault of the host, and retries `openToolchain` until it works. A
+ * sandbox that is weaker than the previous one is never accepted.
  */
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -42,7 +42,7 @@ export interface ToolchainListener {
   isHostTaken(): Promise<boolean>;
   /** Receives a fault. `isNew` is false if there already was one, as after each failed attempt to recover. */
   faulted(fault: ExecutorFault, isNew: boolean): void;
-  /** Receives a reopened toolchain, and the fault that it has ended, if there was one. */
+  /** Receives the new toolchain after a recovery. `ended` is the fault that is now over, if there was one. */
   reopened(toolchain: Toolchain, ended: ExecutorFault | undefined): void;
 }
 
@@ -125,7 +125,8 @@ export class ToolchainWatch {
   }
 
   /**
-   * Whether the scratch folder exists and belongs to this user. Once it was removed, another user can take its name.
+   * Whether the scratch folder exists and belongs to this user. If the system has removed it, another user may have
+   * created a folder with the same name.
    */
   #ownsScratch(): boolean {
     const seen = existsSync(this.#scratch) ? lstatSync(this.#scratch, { throwIfNoEntry: false }) : undefined;
@@ -160,7 +161,8 @@ export class ToolchainWatch {
   #accepts(found: Toolchain): boolean {
     const needed = Math.max(this.minStrength, sandboxStrength(this.toolchain.sandbox));
     if (sandboxStrength(found.sandbox) >= needed) return true;
-    // Do not advise a restart, after which the executor would accept the weaker sandbox. It retries by itself.
+    // After a timeout, advise waiting, because the executor retries by itself. The usual advice to restart it would
+    // make it accept the weaker sandbox.
     const fix = hasSelfTestTimedOut(found) ? 'wait until the host is less busy' : undefined;
     this.report(sandboxFault(sandboxReasons(found).join('; '), fix));
     return false;

@@ -1,8 +1,9 @@
 /**
- * Detects a lost sshfs connection while ffmpeg reads. sshfs answers a read that a lost connection interrupts with zeros
- * or with the end of the file. It reports the error only when the file is closed, which ffmpeg ignores. So a shell
- * keeps one input of each such mount open while ffmpeg runs, and closes it afterwards. A descriptor of this process
- * would freeze all jobs if the share hung.
+ * Detects that an sshfs connection was lost while ffmpeg was reading an input. The interrupted read returns zeros or
+ * end-of-file, and sshfs reports the error only when the file is closed, where ffmpeg ignores it.
+ *
+ * So a shell keeps one input of each sshfs mount open while ffmpeg runs, then closes it and reports the error. The
+ * executor does not open the file itself, because a hung mount would then freeze all its jobs.
  */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
@@ -14,8 +15,8 @@ import { CODES, type CommandFile, type FileError } from './file-errors.js';
 const SSHFS = 'fuse.sshfs';
 
 /**
- * A script that holds a file open. It prints an empty line once the file is open, and dd's error at the end of stdin. A
- * shutdown must not end it early.
+ * A shell script that opens a file, prints an empty line, and waits for the end of stdin. It then closes the file
+ * through `dd`, which prints any error from the close. It ignores signals so that a shutdown does not end it early.
  */
 const HOLD = `
 trap '' HUP INT TERM
@@ -32,7 +33,7 @@ exec dd count=0 <&3 2>&1`;
  */
 const READ_AT_START = /\.(?:png|jpe?g|webp|bmp|tiff?|svg|srt|ass|ssa|vtt|txt|ttf|ttc|otf|cube)$/i;
 
-/** One file or folder for each mount of sshfs that the command reads from while it runs. */
+/** Returns one input file or folder for each sshfs mount that the command reads from while it runs. */
 export function inputsOnSshfs(shown: readonly ShownFile[], files: readonly CommandFile[]): ShownFile[] {
   const mounts = listMounts();
   if (!mounts.some(({ type }) => type === SSHFS)) return [];
@@ -48,7 +49,10 @@ export function inputsOnSshfs(shown: readonly ShownFile[], files: readonly Comma
   return [...inputs.values()];
 }
 
-/** @returns the result of `work`, and the error of an input whose connection was lost meanwhile */
+/**
+ * Runs `work` while holding the inputs open.
+ * @returns the result of `work` as `end`, and as `lost` the error of an input whose connection was lost meanwhile
+ */
 export async function whileOpen<T>(
   [input, ...others]: readonly ShownFile[],
   signal: AbortSignal,

@@ -1,4 +1,4 @@
-/** Provides what a user's own command needs to render as bare ffmpeg does: time zone, locale and fonts. */
+/** Gives a local job the user's time zone, locale and fonts, so that it renders as ffmpeg does without reelhost. */
 import { existsSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, isAbsolute, join } from 'node:path';
@@ -74,8 +74,8 @@ function prefixesOf(ffmpeg: string): string[] {
 }
 
 /**
- * Returns the lines that a fontconfig tool prints, or none if it fails. Its configuration may name any folder, so only
- * these tools know the paths.
+ * Runs a fontconfig tool, and returns its output lines, or none if it fails. The tools are needed to find the fonts,
+ * because fontconfig's configuration may name any folder.
  */
 async function runFontTool(program: string, argv: string[], own: Variables): Promise<string[]> {
   const env = { ...own, PATH: process.env['PATH'] };

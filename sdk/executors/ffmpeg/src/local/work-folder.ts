@@ -20,7 +20,7 @@ import { type LocalNames, MANY_FILES, realPath } from './local-names.js';
  * each file needs three.
  */
 const MAX_SHOWN_FILES = 2_500;
-/** What ffmpeg and its encoders add to the prefix of a two-pass log. */
+/** Matches the suffixes that ffmpeg and its encoders append to the `-passlogfile` prefix, such as `-0.log.mbtree`. */
 const PASS_LOG = /^(?:-\d+)?\.log(?:\.mbtree|\.cutree)?$/;
 
 /** Returns the folder or its nearest existing parent. The missing folders are created when the output is complete. */
@@ -28,7 +28,10 @@ export function existing(folder: string): string {
   return pathExists(folder) ? folder : existing(dirname(folder));
 }
 
-/** Creates the folder. It inherits the group and default ACL of its parent. @returns the files that ffmpeg may read */
+/**
+ * Creates the work folder, which inherits the group and default ACL of its parent, and the subfolders for the outputs.
+ * @returns the files that ffmpeg may read
+ */
 export function prepareFolder(
   folder: string,
   verdict: ArgvAllowance,
@@ -66,9 +69,10 @@ export interface WorkFolder {
 }
 
 /**
- * Puts the inputs where ffmpeg finds them in this sandbox.
+ * Links the inputs into the work folder, unless the sandbox mounts them itself. If the work folder cannot hold symbolic
+ * links, they go into a folder under `scratch` instead (see linked-inputs.ts).
  * @param scratch a private folder of the host
- * @returns the folder of the links, if it is not the work folder (linked-inputs.ts)
+ * @returns the folder under `scratch`, or undefined if it was not needed
  */
 export async function placeInputs(work: WorkFolder, sandbox: Sandbox, scratch: string): Promise<string | undefined> {
   const { folder, verdict, names, shown } = work;
@@ -95,8 +99,8 @@ export function linkFiles(folder: string, files: readonly ShownFile[]): void {
 }
 
 /**
- * Returns the files that the command reads. A folder with many of them is returned in their place, unless it holds the
- * host's state directory.
+ * Returns the files that the command reads. A folder with many of them is returned instead of its files, unless it
+ * contains the host's state directory.
  */
 function inputsOf({ inputs, outputs }: ArgvAllowance, names: LocalNames, stateDir: string | undefined): string[] {
   const counts = new Map<string, number>();
@@ -116,8 +120,8 @@ function inputsOf({ inputs, outputs }: ArgvAllowance, names: LocalNames, stateDi
 }
 
 /**
- * Returns the log files of an earlier encoding pass, if the command runs the pass with the number `pass`. They are
- * found through `outputs`, where the validator lists the prefixes of their names.
+ * Returns the log files of an earlier encoding pass, or none unless the command runs pass number `pass`. It treats each
+ * entry of `outputs` as a possible prefix of log names, because the validator lists that prefix as an output.
  */
 function passLogs(pass: string, { outputs, model }: ArgvAllowance, names: LocalNames): string[] {
   const options = model.files.flatMap((file) => file.options);

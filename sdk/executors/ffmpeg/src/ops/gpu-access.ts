@@ -12,7 +12,7 @@ import type { MediaServices } from './services.js';
 const PATH_ADVICE =
   'if its driver needs LD_LIBRARY_PATH or LIBVA_DRIVERS_PATH, only "reelhost run --unchecked" passes them on';
 
-/** The devices for one argv. The nodes for VAAPI and QSV must also be named in the argv. */
+/** The GPU devices that one command may use. `vaapiDevice` and `qsvDevice` are the nodes to add to its argv. */
 export type GpuAccess = ShownDevices & Readonly<Record<'vaapiDevice' | 'qsvDevice', string | undefined>>;
 
 /**
@@ -47,8 +47,8 @@ export function devicesFor(model: CommandModel, gpu: GpuSettings, isLocal: boole
 }
 
 /**
- * Returns advice after a failed run if the host is why one of its GPU encoders fails. Returns undefined if the encoders
- * work, or if ffmpeg's log already says all that is known.
+ * Tests the GPU encoders of a failed command, and returns advice if the sandbox or the host's setup makes one fail.
+ * Returns undefined if the encoders work, or if there is nothing to add to ffmpeg's log.
  */
 export async function gpuProblem(
   model: CommandModel,

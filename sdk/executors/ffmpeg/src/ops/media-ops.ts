@@ -29,11 +29,11 @@ import { withRebuiltArgv } from './rebuilt-argv.js';
 import type { MediaServices } from './services.js';
 import { removeUnfinished } from './unfinished-outputs.js';
 
-/** How many bytes from the end of the log the result of `ffprobe` or of a local job carries. */
+/** The maximum size of the log tail in the result of `ffprobe` or of a local job. */
 export const STDERR_TAIL_BYTES = 64 * 1024;
 /**
- * How many bytes from the end of the log the result of the op `ffmpeg` carries. The limit is high, because engine
- * clients read scene cuts and pauses from the log, and would not notice that its beginning is missing.
+ * The maximum size of the log tail in the result of the op `ffmpeg`. It is large, because engine clients read detected
+ * scene cuts and silences from the log, and would not notice that its beginning is missing.
  */
 const ANALYSIS_TAIL_BYTES = 1024 * 1024;
 /**
@@ -45,8 +45,8 @@ const TAIL_JSON_BYTES = MAX_INLINE_BYTES / 2;
 const REPORT_MS = 250;
 
 /**
- * Matches the error with which a sandbox tool says that it could not start ffmpeg. ffmpeg prints the same prefix for a
- * file of that name.
+ * Matches the error with which a sandbox tool says that it could not start ffmpeg. A match alone is no proof, because
+ * ffmpeg's own error about a file named `bwrap`, for example, starts the same way.
  */
 const WRAPPER_ERROR = /^(?:bwrap|setpriv|unshare|prlimit|sandbox-exec): /;
 const WRAPPER_ERROR_BYTES = 512;
@@ -83,13 +83,14 @@ export const ffmpeg: Op<MediaServices> = async (args, run) => {
     throw error;
   });
   if (taken !== undefined && outcome.exitCode === 0) {
-    // Report exit code 1, as older releases do when they refuse to replace an output. ffmpeg 9 exits with 0, so the old
-    // file would pass as the result.
+    // Report exit code 1 when ffmpeg has refused to replace an output, as older ffmpeg releases do. ffmpeg 9 exits with
+    // 0, so the caller would take the old file for the result.
     const refusal = `${log.end(1)}reelhost: ${taken} exists already; add -y to replace it\n`;
     return { exitCode: 1, stderrTail: fitJson(refusal, TAIL_JSON_BYTES, 'end'), durationMs: outcome.durationMs };
   }
   const problem = outcome.exitCode === 0 ? undefined : await gpuProblem(checked.model, run.services, false);
-  // Report the problem in the log and not as an error, because an engine may react to the exit code with a CPU encoder.
+  // Append the GPU problem to the log instead of throwing, because an engine client may need the exit code to fall back
+  // to a CPU encoder.
   const note = problem === undefined ? '' : `reelhost: ${withoutFolders(problem)}\n`;
   const stderrTail = fitJson(log.end(outcome.exitCode) + note, TAIL_JSON_BYTES, 'end');
   // Suspect a full disk after any failure, because with `-v quiet` ffmpeg names no cause. Check the log even after exit
@@ -104,7 +105,7 @@ export const ffmpeg: Op<MediaServices> = async (args, run) => {
   return { exitCode: outcome.exitCode, stderrTail, durationMs: outcome.durationMs };
 };
 
-/** An existing output that this command may not replace. */
+/** Returns the name of an output that already exists and that the command may not replace, because it lacks `-y`. */
 async function takenOutput(model: CommandModel, sessionDir: string): Promise<string | undefined> {
   if (model.global.some(({ name }) => name === 'y')) return undefined;
   for (const name of guardedNames(model)) if (await lstat(join(sessionDir, name)).catch(() => false)) return name;
@@ -191,7 +192,7 @@ async function validate(tool: 'ffmpeg' | 'ffprobe', argv: string[], run: OpRun<M
   const pins = await listPins(run.sessionDir, run.services.sessionMaxFiles);
   const verdict = await judgeArgv({ tool, argv, session: run.sessionDir, version, pins }, run.signal);
   if (verdict.verdict === 'allow') {
-    // Check the sandbox at this point, because the executor may have switched to another one since the op began.
+    // Read `services.sandbox` only now, because the executor may have switched sandboxes since the op began.
     const copied = run.services.sandbox.protectsPins ? verdict.pinnedOutputs : [...pins.keys()];
     await unpin(run, copied);
     return { ...verdict, pinFolder: copied.length < pins.size ? pinFolderOf(run.sessionDir) : undefined };
@@ -246,13 +247,14 @@ export async function execute(
     if (!(error instanceof TaskError) || error.code !== `${name}_unavailable`) throw error;
     const fault = await findFault?.();
     if (fault !== undefined) throw faultError(fault);
-    // `findFault` has just started ffmpeg successfully, so a disk error must come from the job's folder.
+    // Report the program as lost, unless it failed to start with a disk error. Such an error must come from the job's
+    // folder, because `findFault` has just started ffmpeg successfully.
     if (!isDiskError(error.cause)) programLost(name, error.message);
     throw error;
   }
   if (end.exitCode === 0) return end;
-  // Test whether the sandbox can start, because its failure has the same exit codes as ffmpeg's. The test runs without
-  // the job's input, which could forge log lines and so make the executor withdraw its tasks.
+  // Test whether the sandbox can start, because the exit code does not show whether it or ffmpeg failed. Only this
+  // test may withdraw the executor's tasks. The job's log may not, because its input could forge log lines.
   const fault = await findFault?.();
   if (fault !== undefined) throw faultError(fault);
   const [firstLine = ''] = Buffer.from(logStart.bytes()).toString('utf8').split('\n');
@@ -276,7 +278,7 @@ function tailText(tail: TailBuffer, run: Pick<OpRun<MediaServices>, 'services' |
   return relativePaths(text, run.services.sandbox.roots(run.sessionDir));
 }
 
-/** Keeps as much of one side of a text as needs at most `limit` bytes as a JSON string, in whole characters. */
+/** Truncates a text, between characters, to at most `limit` bytes as a JSON string. `side` is the end to keep. */
 function fitJson(text: string, limit: number, side: 'start' | 'end'): string {
   const kept = (length: number): string =>
     side === 'start' ? text.slice(0, length) : text.slice(text.length - length);

@@ -31,7 +31,7 @@ export class MemoryContentionError extends TaskError {
 
 /** A killed job's position in the queue. The job keeps it while it runs again, so that killed jobs take turns. */
 export interface QueuePosition {
-  /** Records the job's restart if it is due. @returns whether the job may start now */
+  /** Returns whether the job may restart now. If so, it marks the job as restarted. */
   tryRestart(): boolean;
   /** When the job restarted. Undefined while it waits, and after it has left the queue. */
   restartedAt(): number | undefined;
@@ -93,7 +93,7 @@ export class MemoryContention {
   #usedBytes = 0;
   #lastEnd = Number.NEGATIVE_INFINITY;
 
-  /** @param now the clock of `performance.now()`, with which the resource watch compares the time of a restart */
+  /** @param now must use the clock of `performance.now()`, because `ResourceWatch` compares restart times with it */
   constructor(private readonly now: () => number) {}
 
   /** Counts a program that has started. */
@@ -103,8 +103,7 @@ export class MemoryContention {
     this.#running += 1;
     return {
       onMeasured: (ownBytes, othersBytes) => {
-        // Ignore a measurement taken after the program has died, because the other programs' usage at its death is
-        // wanted.
+        // Keep the other programs' last usage from while this program was alive. `ownBytes` is 0 once it has died.
         if (ownBytes > 0) lastOthersBytes = othersBytes;
         this.#recordUsage(ownBytes + othersBytes);
       },

@@ -1,7 +1,7 @@
 /**
- * Fits an accepted argv to this host: to its thread limit, and to the length of a command line. ffmpeg reads a graph
- * that is too long from a private file outside the session. The sandbox exposes it read-only, so the job cannot change
- * it.
+ * Adapts a validated argv to this host's thread limit and to the maximum length of a command line. A filtergraph that
+ * is too long is moved into a private file outside the session. The sandbox exposes that file read-only, so the job
+ * cannot change it.
  */
 import { randomUUID } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
@@ -16,7 +16,8 @@ import { withThreadShares } from '../core/argv/thread-share.js';
 import type { MediaServices } from './services.js';
 
 /**
- * Rebuilds the argv and calls `work` with it. `scripts` must be readable in the sandbox, and exist until `work` ends.
+ * Rebuilds the argv and calls `work` with it. `scripts` are the temporary files that hold long filtergraphs. `work`
+ * must expose them in the sandbox, and they are removed when it ends.
  * @throws TaskError disk_full
  */
 export async function withRebuiltArgv<T>(

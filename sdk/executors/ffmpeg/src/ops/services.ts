@@ -19,15 +19,16 @@ export interface MediaOwnServices extends Pick<Services, 'canPin'> {
    * problem.
    */
   wrapperObstacle?: string | undefined;
-  /** The whole environment of a child. */
+  /** The complete set of environment variables for ffmpeg and ffprobe. They inherit none from the executor. */
   environment: Readonly<Record<string, string>>;
-  /** Who may use the graphics processor, and its render node. */
+  /** Which jobs may use the GPU, and which render node they use. */
   gpu: GpuSettings;
   /**
-   * Tracks the programs that compete for memory. Undefined for a job that neither waits for memory nor is waited for.
+   * Tracks the programs that compete for memory. Undefined for a job with a pipe, which cannot be restarted, and which
+   * other jobs should not wait for because it may never end.
    */
   contention?: MemoryContention | undefined;
-  /** Set for a local job. */
+  /** The job's id and restart status, which `ResourceWatch` uses when memory runs out. Set only for a local job. */
   competingJob?: CompetingJob | undefined;
   /** The socket on which a chunked encode enqueues its parts. */
   brokerSocket?: string | undefined;

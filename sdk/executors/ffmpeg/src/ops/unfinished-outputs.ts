@@ -9,7 +9,10 @@ import { resolveSessionPath } from '@reelhost/session-ops/session/session-path';
 import type { CommandModel } from '../core/argv/model.js';
 import { guardedNames } from '../core/argv/overwriting.js';
 
-/** Removes the outputs of an op that its executor's stop has cut off. Call it only if none of them existed before the op. */
+/**
+ * Removes an op's outputs if the op was aborted because the executor is stopping. Call it only if none of the outputs
+ * existed before the op.
+ */
 export async function removeUnfinished(model: CommandModel, { sessionDir, signal }: OpRun): Promise<void> {
   if (model.global.some(({ name }) => name === 'y') || !signal.aborted || !(await interruptIfStopping(signal))) return;
   for (const name of guardedNames(model)) {

@@ -35,7 +35,10 @@ const TRIALS_BUDGET_MS = 12_000;
  */
 const ASELECT_TRIAL = '-v error -f lavfi -i sine=d=4:r=8000:samples_per_frame=8000 -af aselect=not(n) -f framecrc -';
 
-/** How to run a probe. It runs in the sandbox of the ops, so that nothing is advertised that would not work there. */
+/**
+ * The settings of a capability probe. Probes run in the same sandbox as the ops, so that the executor advertises only
+ * what works there.
+ */
 export interface CapabilityQuestion {
   ffmpeg: string;
   sandbox: Sandbox;
@@ -48,7 +51,7 @@ export interface CapabilityQuestion {
   /** An empty folder that stands for a session. */
   folder: string;
   nextMarker(): string;
-  /** Who may use the graphics processor, and its render node. */
+  /** Which jobs may use the GPU, and which render node they use. */
   gpu: GpuSettings;
   /** The time limit of each capability probe. The default is SLOW_PROBE_TIMEOUT_MS. */
   timeoutMs?: number;
@@ -58,8 +61,8 @@ export interface CapabilityQuestion {
 }
 
 /**
- * Lists the encoders, decoders and filters of this ffmpeg. Only `hardwareEncoders` and the filter `aselect` are tried.
- * It never rejects.
+ * Lists the encoders, decoders and filters of this ffmpeg. It test-runs only the hardware encoders and the filter
+ * `aselect`, and trusts ffmpeg's lists for the rest. It never rejects.
  */
 export async function probeCapabilities(question: CapabilityQuestion): Promise<Capabilities> {
   const { ffmpeg, sandbox, memory } = question;
@@ -76,7 +79,7 @@ export async function probeCapabilities(question: CapabilityQuestion): Promise<C
     ask('-filters'),
     ask(ASELECT_TRIAL),
   ]);
-  // A trial without an answer proves nothing, so the filter then counts as working.
+  // `aselect` is broken if it passed more than one frame. If the trial itself failed, assume that the filter works.
   const brokenFilters = selected.split('\n').filter((line) => line.startsWith('0,')).length > 1 ? ['aselect'] : [];
   const encoders = parseEncoders(encoderTable);
   return {
@@ -93,7 +96,7 @@ export function brokenFilterText(version: string, filter: string): string {
   return `the filter ${filter} of ffmpeg ${version} passes all audio, so a cut would keep its whole soundtrack`;
 }
 
-/** The hardware encoders among `encoders` that are worth a trial. */
+/** Returns the hardware encoders to test: those among `encoders` for H.264, HEVC, AV1 and VP9. */
 export function trialEncoders(encoders: readonly string[]): string[] {
   return hardwareEncoders(encoders).filter((name) => /^(h264|hevc|av1|vp9)_/.test(name));
 }

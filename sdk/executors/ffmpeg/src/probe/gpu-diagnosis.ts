@@ -1,8 +1,9 @@
 /**
- * Tells whether the sandbox is why a GPU encoder fails. The drivers are closed or change often, so no profile is sure
- * to fit them all.
+ * Finds out whether the sandbox makes a GPU encoder fail. GPU drivers are closed-source or change often, so the
+ * sandbox's rules may block something that one needs.
  *
- * ffmpeg also runs without the sandbox here. It gets only the fixed trial of capabilities.ts, never a job's arguments or media.
+ * The diagnosis also runs ffmpeg without the sandbox, but only for the fixed trial in capabilities.ts, never with a
+ * job's arguments or media.
  */
 import type { SandboxName } from '../sandbox/sandbox.js';
 import { type CapabilityQuestion, tryEncoder, unconfined } from './capabilities.js';

@@ -1,4 +1,4 @@
-/** Lays out GPUs below a folder as Linux shows them in /sys and /dev. Ordinary files stand for the nodes. */
+/** Creates fake /sys and /dev entries for GPUs under a test's folder. Regular files stand in for the device nodes. */
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import type { ShownDevices } from '../sandbox/sandbox.js';
@@ -17,7 +17,7 @@ export function addLink(root: string, path: string, target: string): void {
   symlinkSync(relative(dirname(path), target), join(root, path));
 }
 
-/** A GPU with the node `renderD<minor>`. Without a vendor it is the virtual one of WSL 2. */
+/** Adds a GPU with the node `renderD<minor>`. Without a vendor, it adds the virtual GPU of WSL 2. */
 export function addGpu(root: string, minor: number, vendor: string | undefined, number = `226:${minor}`): void {
   const slot = `0000:0${minor - 128}:00.0`;
   const device = vendor === undefined ? '/sys/devices/platform/vgem' : `/sys/devices/pci0000:00/${slot}`;
@@ -42,7 +42,7 @@ export function addNvidiaDriver(root: string): void {
   addFile(root, '/sys/module/nvidia/version', '999.0\n');
 }
 
-/** What a job gets for each driver, on a host that has them all below `root`. */
+/** Creates a fake NVIDIA, Intel and AMD GPU under `root`, and returns the devices that a job gets for each. */
 export function gpuProfiles(root: string): Record<'NVIDIA' | 'Intel' | 'AMD', ShownDevices> {
   addNvidiaDriver(root);
   addGpu(root, 128, INTEL);

@@ -1,7 +1,7 @@
 /**
- * Caches the results of probes, so that an executor starts in a fraction of the time. A result is valid until the
- * computer restarts, or until a program, the system's libraries, its rules for sandboxes or the rights of this process
- * change. A failure is never cached. The cache works only on Linux, because it needs the boot id.
+ * Caches the results of probes, so that an executor starts faster. A result is valid until the computer restarts, or
+ * until one of these changes: the probed program, the system's libraries, the kernel's settings for user namespaces, or
+ * this process's privileges. A failure is never cached. The cache works only on Linux, because it needs the boot id.
  */
 import { createHash } from 'node:crypto';
 import { closeSync, lstatSync, openSync, readdirSync, readFileSync, readlinkSync, readSync, statSync } from 'node:fs';
@@ -24,7 +24,7 @@ const OWN_RIGHTS = /^(?:Uid|Gid|Groups|Cap\w+|NoNewPrivs|Seccomp\w*):.*$/gm;
 const LIBRARIES = '/etc/ld.so.cache';
 const ELF = '\x7fELF';
 
-/** The probe cache, as one start of the executor uses it. */
+/** The probe cache. An instance reads the cache file once, and serves one start of the executor. */
 export class ProbeMemory {
   readonly #file: string | undefined;
   readonly #known: Readonly<Record<string, unknown>>;
@@ -55,7 +55,7 @@ export class ProbeMemory {
     programs: readonly string[],
     ask: () => Promise<T | undefined>,
   ): Promise<T | undefined> {
-    // Cache nothing about a script, because it may start another program tomorrow.
+    // Skip the cache for a script, because the program that it starts can change while the script stays the same.
     if (this.#file === undefined || !programs.every(isBinary)) return ask();
     const key = [question, this.#system, ...programs.map(identityOf)].join();
     const answer = Object.hasOwn(this.#known, key) ? (this.#known[key] as T) : await ask();

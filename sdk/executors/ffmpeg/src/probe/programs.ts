@@ -1,8 +1,9 @@
 /**
- * Finds the ffmpeg and ffprobe that will run, and reads their version.
+ * Finds the ffmpeg and ffprobe that will run, and reads their version. It checks the executor's options first, then
+ * REELHOST_FFMPEG and REELHOST_FFPROBE, then PATH. Nothing is downloaded or bundled.
  *
- * Order: the option, REELHOST_FFMPEG and REELHOST_FFPROBE, PATH. Nothing is downloaded, nothing is bundled. Releases
- * before 4.4 have decoder bugs that were never fixed: one on PATH is refused, one that was named gives a warning.
+ * Releases before 4.4 have decoder bugs that were never fixed. Such a release is refused if it is found on PATH, and
+ * accepted with a warning if an option or a variable names it.
  */
 import { constants } from 'node:fs';
 import { access, realpath, stat } from 'node:fs/promises';
@@ -97,8 +98,8 @@ export interface ProbeOptions {
 export type ProbeAnswer = { kind: 'printed'; output: string } | { kind: 'failed' | 'stopped'; reason: string };
 
 /**
- * Runs a probe on which the sandbox depends, and returns its output. Undefined if the program hangs, prints too much or
- * fails.
+ * Runs a probe with the longer time limit, for results that decide which sandbox is used. Returns its output, or
+ * undefined if the program hangs, prints too much or fails.
  */
 export async function probeOutput(
   program: string,
@@ -192,8 +193,8 @@ interface Identified {
 }
 
 /**
- * Resolves a found path to the program that jobs will start, and reads its version. A shim is called by its link,
- * because mise and Snap choose the program by the name that they are called with.
+ * Resolves a found path to the program that jobs will start, and reads its version. A shim is started through its
+ * symbolic link and not its target, because mise and Snap choose the program by the name that they are called with.
  */
 async function identify(tool: Tool, found: string, search: ProgramSearch): Promise<Identified> {
   const real = await realpath(found);
@@ -242,7 +243,7 @@ async function versionBanner(
     reason = answer.reason;
     return undefined;
   };
-  // Cache nothing about a shim, because it may start another program tomorrow.
+  // Skip the cache for a shim, because the program that it starts can change while the shim stays the same.
   const memory = (await realpath(program)) === program ? search.memory : undefined;
   const output = await (memory?.recall('version', [program], ask) ?? ask());
   if (output === undefined) throw new ProgramsMissing(`${program} -version failed: ${reason}`);

@@ -2,9 +2,9 @@
  * Finds the real program behind a wrapper script or the shim of a package manager (mise, asdf, Snap). A sandbox has no
  * shell and no package manager, so only the real program can start there.
  *
- * The wrapper runs once, and /proc shows what it has started, with which arguments and variables. Jobs then start that
- * program with the same additions. One run says nothing about the next, so only known shims and scripts of constants are
- * bypassed.
+ * The wrapper is run once, and /proc shows which program it starts and which arguments and variables it adds. Jobs then
+ * start that program directly, with the same additions. An arbitrary wrapper could behave differently on each run, so
+ * only known shims, and scripts that use nothing but constant values, are bypassed.
  */
 import { closeSync, existsSync, openSync, readFileSync, readlinkSync, readSync, realpathSync, statSync } from 'node:fs';
 import { basename, isAbsolute, join, normalize } from 'node:path';
@@ -74,15 +74,18 @@ export function shimVariables(variables: Readonly<Record<string, string | undefi
 }
 
 /**
- * Returns the library folders that the sandbox must expose for a program. It omits the system's own, which are exposed
- * already, because bubblewrap cannot mount onto a link such as /lib.
+ * Returns the folders of a wrapper's LD_LIBRARY_PATH, which the sandbox must expose. It omits the system's library
+ * folders, because they are exposed already, and bubblewrap cannot mount onto a link such as /lib.
  */
 export function libraryFolders({ variables }: Launch): string[] {
   const folders = variables[LIBRARY_PATH]?.split(':') ?? [];
   return folders.filter((folder) => !LIBRARY_FOLDERS.some((shown) => normalize(`${folder}/`).startsWith(`${shown}/`)));
 }
 
-/** @returns how to start the real program, or why the wrapper cannot be bypassed, as the end of a sentence about it */
+/**
+ * Finds out how to start the real program without its wrapper. If that is not possible, returns the reason as a phrase
+ * that follows the wrapper's name, such as "passes a path to ffmpeg".
+ */
 export async function unwrap(
   tool: Tool,
   wrapper: string,
@@ -117,7 +120,10 @@ export async function unwrap(
   return { program, argv, variables };
 }
 
-/** The program and arguments of a shell script that only sets constants, and then passes on all its arguments. */
+/**
+ * Returns the program and arguments that a shell script runs. Returns undefined if the script does more than set
+ * constant variables and run one constant command that ends in `"$@"`.
+ */
 function constantCommand(path: string): string[] | undefined {
   if (statSync(path).size > MAX_SCRIPT_BYTES) return undefined;
   const [first = '', ...rest] = readFileSync(path, 'utf8').split('\n');
@@ -142,8 +148,8 @@ function constantWords(line: string): string[] | undefined {
 }
 
 /**
- * Returns the file that a script's command starts, if that is the tool's binary or a package manager. Any other program
- * may hold a lock or set a limit, as `flock` or a second wrapper can.
+ * Returns the file that a script's command starts, if that is the tool's binary or a package manager. Any other
+ * program, such as `flock` or a second wrapper, must not be bypassed, because it may hold a lock or set a limit.
  */
 function namedProgram(
   tool: Tool,

@@ -1,7 +1,7 @@
 /**
  * Confines ffmpeg with bubblewrap, the first choice on Linux. A child sees the program, the system's libraries, our
- * fonts and the session (as /session). It has a system call filter, and it dies with the executor. Nothing but the
- * session and a small /tmp can be written, because other folders would use memory.
+ * fonts and the session (as /session). It has a system call filter, and it dies with the executor. Only the session and
+ * a small /tmp are writable, because the sandbox's other folders are on a tmpfs, where files would use memory.
  */
 import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
@@ -26,7 +26,7 @@ export const SESSION_MOUNT = '/session';
  */
 const TMP_BYTES = 16 * 1024 * 1024;
 
-/** `bwrap` is the absolute path of the program. */
+/** Returns the bubblewrap sandbox. `bwrap` is the absolute path of bubblewrap's executable. */
 export function bubblewrap(bwrap: string, readable: ReadableParts, options: BubblewrapOptions): Sandbox {
   const fixed = [
     '--die-with-parent',
@@ -86,7 +86,10 @@ function readOnly(paths: readonly string[]): string[] {
     .flatMap((path) => ['--ro-bind', path, path]);
 }
 
-/** Returns the paths of a program and of what was installed with it. A package in /opt or /snap has its own layout. */
+/**
+ * Returns the paths to mount for a program: itself and its libraries, or its whole package if that is in /opt or /snap,
+ * where the libraries may be in any subfolder.
+ */
 function installationOf(program: string): string[] {
   const bundle = /^\/(?:opt|snap)\/[^/]+/.exec(program)?.[0];
   return bundle === undefined ? [program, ...librariesOf(program)] : [bundle];

@@ -30,14 +30,14 @@ const WRITE = [...READ, 'write-file', 'truncate'];
 const SESSION = [...WRITE, 'make-reg', 'make-dir', 'remove-file', 'remove-dir', 'refer'];
 
 /**
- * The kernel's files that ffmpeg may read. setpriv opens them and then becomes ffmpeg, so `/proc/self` is ffmpeg's.
- * libnuma reads its CPU mask there.
+ * The kernel's files that ffmpeg may read. libnuma reads its CPU mask from `/proc/self/status`. That path refers to
+ * ffmpeg's own process, because setpriv opens it for the rule and then execs ffmpeg.
  */
 const KERNEL_FILES = ['/dev/urandom', '/dev/random', '/proc/cpuinfo', '/proc/meminfo', '/proc/self/status'];
 
 /**
- * The arguments that keep a privileged executor's capabilities from its children. Without privileges there is nothing
- * to drop, and these arguments would fail.
+ * The setpriv arguments that stop a child from inheriting a privileged executor's Linux capabilities. Without
+ * privileges there is nothing to drop, and these arguments would fail.
  */
 const DROP_CAPABILITIES = ['--inh-caps=-all', '--bounding-set=-all'];
 const CAP_SETPCAP = 8n;
@@ -118,7 +118,10 @@ export function landlock(
   };
 }
 
-/** Writes each filter that a job may need into `folder`. Undefined where the architecture has no filter. */
+/**
+ * Writes each seccomp filter that a job may need into `folder`. Returns a function that gives the filter file for a
+ * job's devices, or undefined if there is no filter for this architecture.
+ */
 export async function writeFilters(
   folder: string,
   guardsTruncation: boolean,

@@ -6,7 +6,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 
-/** Open listeners; the ports are free ones of 127.0.0.1. */
+/** A TCP and a UDP listener on 127.0.0.1. `tcp` and `udp` are their ports. */
 export interface LoopbackTrap {
   tcp: number;
   udp: number;
@@ -43,8 +43,8 @@ export async function openLoopbackTrap(): Promise<LoopbackTrap> {
     tcp,
     udp,
     async reached() {
-      // Send a marker datagram, which arrives after those sent before it. Earlier connections are accepted in the same
-      // turn of the event loop.
+      // Wait for earlier traffic by sending a marker datagram, which arrives after all earlier datagrams. Earlier TCP
+      // connections are accepted by the end of the event loop's turn in which the marker arrives.
       markers += 1;
       await new Promise((resolve) => {
         datagrams.once(`${MARKER}${markers}`, resolve);

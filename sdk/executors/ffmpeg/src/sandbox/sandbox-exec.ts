@@ -23,7 +23,7 @@ const ENCODER_SERVICES = `(allow iokit-open)
 `;
 
 /**
- * The readable system folders. Of Homebrew they include only the packages, because its `etc` and `var` hold
+ * The readable system folders. Only Homebrew's package folders are included, because its `etc` and `var` hold
  * configuration and databases.
  */
 const SYSTEM_FOLDERS = [

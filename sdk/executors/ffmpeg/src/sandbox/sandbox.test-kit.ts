@@ -1,4 +1,4 @@
-/** Runs a program as a sandbox wraps it, and makes the sandboxes that a test expects. */
+/** Builds sandboxes by name for tests, and runs commands in them. */
 import { requires } from '@reelhost/fixtures/harness';
 import { runChild } from '@reelhost/session-ops/process/child';
 import { childEnvironment } from '@reelhost/session-ops/process/child-environment';
@@ -59,7 +59,7 @@ export async function runWrapped(
   return { exitCode: outcome.kind === 'ended' ? outcome.exitCode : -1, out: out.join(''), log: log.join('') };
 }
 
-/** The sandbox as a job with these devices has it. */
+/** Returns a copy of the sandbox that exposes these GPU devices to its commands by default. */
 export function withDevices(sandbox: Sandbox, devices: SandboxCommand['devices']): Sandbox {
   return { ...sandbox, wrap: (command) => sandbox.wrap({ devices, ...command }) };
 }

@@ -1,5 +1,6 @@
 /**
- * Defines the sandbox, the layer of defence after the validator, which decides what a program can see of the host.
+ * Defines the interface of a sandbox, which limits what a program can see of the host. It is the second layer of
+ * defence, after the argv validator.
  *
  * The executor chooses one sandbox at its start, by a self-test (select.ts). `none` runs the program directly.
  */
@@ -7,7 +8,7 @@
 /** The name of a sandbox mechanism. Operators and the gateway see exactly these names. */
 export type SandboxName = 'bubblewrap' | 'landlock' | 'sandbox-exec' | 'none';
 
-/** A program as the op wants it run. Paths are absolute and resolved. */
+/** A command that an op wants to run in the sandbox. Paths are absolute and resolved. */
 export interface SandboxCommand {
   program: string;
   argv: readonly string[];
@@ -18,7 +19,10 @@ export interface SandboxCommand {
   pinFolder?: string | undefined;
   /** The user's files that the program may read. Only local jobs have any. */
   files?: readonly ShownFile[];
-  /** Files and folders to read at their own path, such as a long filtergraph or the user's fonts. Missing ones are skipped. */
+  /**
+   * Files and folders that the program may read under the same path as on the host, such as a long filtergraph or the
+   * user's fonts. Missing ones are skipped.
+   */
   reads?: readonly string[] | undefined;
   /** The GPU's devices, if the argv has an encoder that needs them. */
   devices?: ShownDevices | undefined;
@@ -58,11 +62,11 @@ export interface WrappedCommand {
   program: string;
   argv: readonly string[];
   environment: Readonly<Record<string, string>>;
-  /** What the program must find at its descriptors 3, 4 and so on. */
+  /** The data to pass on the process's file descriptors 3, 4 and so on, such as bubblewrap's seccomp filter. */
   inputs?: readonly Uint8Array[];
 }
 
-/** One mechanism, ready to use. */
+/** A sandbox mechanism, such as bubblewrap, that is set up for this host and can wrap commands. */
 export interface Sandbox {
   readonly name: SandboxName;
   /** Whether a child is cut off from every network, including loopback. The self-test verifies `closed`. */
@@ -74,7 +78,10 @@ export interface Sandbox {
    * not expose that folder.
    */
   readonly protectsPins?: boolean;
-  /** Starts the same commands unconfined, for a comparison. Default: {@link noSandbox}. */
+  /**
+   * Starts the same commands without confinement, to test whether the sandbox causes a failure. Default: {@link
+   * noSandbox}.
+   */
   readonly outside?: Sandbox;
   wrap(command: SandboxCommand): WrappedCommand;
   /** Returns the paths that the session directory may have in the child's output, so that they can be made relative. */
@@ -87,7 +94,7 @@ export interface ReadableParts {
   paths: readonly string[];
 }
 
-/** No sandbox: only the validator, the rebuilt argv and the built environment protect the host. */
+/** Runs a program directly. Only the validator, the rebuilt argv and the minimal environment protect the host. */
 export const noSandbox: Sandbox = {
   name: 'none',
   network: 'open',

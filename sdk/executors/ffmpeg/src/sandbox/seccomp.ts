@@ -1,9 +1,10 @@
 /**
- * Builds the system call filter (seccomp) for ffmpeg in bubblewrap and Landlock. It refuses every socket that could
- * reach a peer, also those that io_uring would make, access to other processes of the user, and changes of modes,
- * owners and attributes, which Landlock does not cover. An ACL is an extended attribute, and setting one changes the
- * mode. It also refuses memory that belongs to no process, because no limit of an op counts it, and access to the
- * user's keyrings.
+ * Builds the system call filter (seccomp) for ffmpeg in bubblewrap and Landlock. It refuses:
+ * - every socket that could reach a peer, including those that io_uring would create;
+ * - access to the user's other processes and keyrings;
+ * - changes to a file's mode, owner or extended attributes, which Landlock does not cover (an ACL is such an attribute,
+ *   and setting one changes the mode);
+ * - memory that can exist outside any process, such as a memfd, because an op's memory limit does not count it.
  */
 import {
   type Architecture,
@@ -31,12 +32,15 @@ const INTEL_KEY = 0x4400_5658;
 const MAX_INTEL_SEGMENT_BYTES = 1024 * 1024;
 
 const ENOENT = 2;
-/** The error that the filter returns for `connect`. CUDA looks for its optional MPS daemon, and carries on after it. */
+/**
+ * The filter fails `connect` with ENOENT, because CUDA then assumes that its optional MPS daemon is absent, and carries
+ * on.
+ */
 const NO_SUCH_PEER = ERRNO | ENOENT;
 
 /** How a filter differs from the default. */
 export interface FilterOptions {
-  /** The devices of a GPU job. Each such job also gets `memfd_create`, without which CUDA is reported not to start. */
+  /** The devices of a GPU job. If set, the filter also allows `memfd_create`, which CUDA reportedly needs to start. */
   readonly devices?: Pick<ShownDevices, 'calls'> | undefined;
   /** Refuses to truncate a file that is not open for writing. Landlock does that itself only from Linux 6.2. */
   readonly guardsTruncation?: boolean;
@@ -75,8 +79,9 @@ function rulesOf(known: Architecture, options: FilterOptions): Instruction[] {
 }
 
 /**
- * Allows only the Unix sockets that need `connect` or `accept` to reach an unrelated process. A datagram socket, even
- * one of a pair, can send to any address, and neither Landlock nor a read-only mount stops that.
+ * Allows only Unix stream and seqpacket sockets, which cannot reach an unrelated process without `connect` or `accept`.
+ * A datagram socket, even one of a pair, can send to any address, and neither Landlock nor a read-only mount stops
+ * that.
  */
 function connectedUnixOnly(number: number): Instruction[] {
   return [
@@ -93,8 +98,8 @@ function connectedUnixOnly(number: number): Instruction[] {
 }
 
 /**
- * Allows `shmget` only with Intel's key and a small size, because under Landlock a segment outlives the job. The size
- * has two words, the low one first.
+ * Allows `shmget` only with Intel's key and a small size, because under Landlock a segment outlives the job. The filter
+ * reads the 64-bit size as two 32-bit words, of which the low one comes first in memory.
  */
 function intelSegmentOnly(shmget: number): Instruction[] {
   return [

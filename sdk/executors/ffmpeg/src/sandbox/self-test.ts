@@ -1,10 +1,10 @@
 /**
- * Proves that a sandbox holds before the executor trusts it, with the program that will run the ops. Inside a session
- * it must read and write a file. Beside the session it must neither read nor write. If the mechanism closes the
- * network, the program must not reach a listener of this computer by TCP or UDP.
+ * Tests a sandbox with the real ffmpeg before the executor trusts it. ffmpeg must be able to read and write a file
+ * inside the session, and unable to do either outside it. If the sandbox claims to close the network, ffmpeg must not
+ * reach a loopback listener by TCP or UDP.
  *
- * Controls without a sandbox show that the file can be read and the listener can be reached at all. An attempt that
- * times out proves nothing, so it never counts as one that the sandbox has refused.
+ * Control runs without a sandbox confirm that the outside file and the listeners are otherwise reachable. A run that
+ * times out proves nothing, so it never counts as one that the sandbox has blocked.
  */
 import { copyFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -2,7 +2,7 @@
 import type { Sandbox } from './sandbox.js';
 import { type SelectionParts, trials } from './select.js';
 
-/** Every mechanism that passes its self-test here, under the name of its kind, in the order of choice. */
+/** Returns the sandboxes that pass their self-test here, best first, keyed by their names in `candidates`. */
 export async function usableSandboxes(parts: SelectionParts): Promise<ReadonlyMap<string, Sandbox>> {
   const usable = new Map<string, Sandbox>();
   for await (const { name, tried } of trials(parts)) {

@@ -1,4 +1,7 @@
-/** Chooses the sandbox for programs that may be behind wrappers, and gives each command what its wrapper adds. */
+/**
+ * Chooses the sandbox when ffmpeg or ffprobe may be behind a wrapper script or a shim. If a wrapper is bypassed, each
+ * command gets the arguments and variables that the wrapper would have added.
+ */
 import { existsSync } from 'node:fs';
 import { type Programs, probeOutput, type Wrapper } from '../probe/programs.js';
 import { libraryFolders } from '../probe/wrapper.js';
@@ -10,7 +13,7 @@ export const WRAPPER_ADVICE = 'set REELHOST_FFMPEG and REELHOST_FFPROBE to the r
 
 export interface SandboxChoice {
   readonly sandbox: Sandbox;
-  /** Set if a wrapper cannot start in the sandbox. */
+  /** A sentence that says why a wrapper cannot start in the sandbox. Undefined if there is no such problem. */
   readonly obstacle?: string;
 }
 
@@ -31,7 +34,8 @@ export async function chooseSandbox(
     },
   };
   const sandbox = withAdditions(await selectSandbox(kept.length > 0 ? 'auto' : mode, tested), wrappers);
-  // Try each remaining wrapper in the sandbox, because a script does start if its shell is there, as in a Nix store.
+  // If a wrapper cannot be bypassed, test whether it starts in the sandbox. A script does if the sandbox exposes its
+  // shell, as it does for a shell in the Nix store.
   for (const { program, obstacle } of kept) {
     if (sandbox.name !== 'none' && (await startsIn(sandbox, program, parts))) continue;
     const reason = `${obstacle}, and cannot run in a sandbox`;
