@@ -30,9 +30,9 @@ export interface Kit {
   readonly requests: string[];
   url(name: string): string;
   op(name: string, args?: object, signal?: AbortSignal): Promise<Record<string, unknown>>;
-  /** The code of the error that an op ends with. */
+  /** Runs an op that should fail, and returns its error code. If the op succeeds, it returns `succeeded: RESULT`. */
   refusal(name: string, args?: object, signal?: AbortSignal): Promise<string>;
-  /** Puts a program into the workspace that is found as `remotion`. */
+  /** Installs the Node script `source` as the workspace's `remotion` command. */
   remotion(source: string): Promise<void>;
   close(): Promise<void>;
 }

@@ -1,12 +1,12 @@
 /**
- * Finds a file of a package that node starts by itself, as a process or a worker thread. Node cannot start TypeScript,
- * so tests that run from the source get the built file.
+ * Locates the files that Node runs directly, as a process or a worker thread. Node cannot start TypeScript, so tests
+ * that run from `src/` get the built file in `dist/`.
  */
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
-/** `name` is relative to the module at `from`, e.g. `./guardian-main.js`. */
+/** Returns the URL of a built file. `name`, such as `./guardian-main.js`, is relative to the module at `from`. */
 export function builtFile(name: string, from: string): URL {
   const beside = new URL(name, from);
   const path = fileURLToPath(beside);

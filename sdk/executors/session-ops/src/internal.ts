@@ -1,4 +1,4 @@
-/** Exports code that only reelhost's own executors share. The compatibility promise excludes this entry. */
+/** Exports code that only reelhost's own executors share. These exports are not a public API, and may change. */
 export { ENGINE_PHRASES } from './core/engine-phrases.js';
 export { runExecutor } from './executor-shell.js';
 export { type KeptSource, keepSource, startKeptThread } from './kept-code.js';

@@ -1,6 +1,6 @@
 /**
- * Lets a running executor outlast the installation of another release (docs/adr/0013). The executor reads at its start
- * all installed code that it may need later, and compiles it only on use.
+ * Keeps a running executor working when another release is installed over its files (docs/adr/0013). At its start, the
+ * executor reads all installed code that it may need later, and compiles that code only on use.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -17,8 +17,9 @@ const BUNDLE_FILE = /^bundle(?:-.+)?\.cjs$/;
 const COMMON_JS_PARAMETERS = ['exports', 'require', 'module', '__filename', '__dirname'];
 
 /**
- * Calls `read` at once. Use it at the top level of a module that the executor loads at its start.
- * An error is thrown only on use, because a user's own bundle of this library lacks our files and may never need them.
+ * Calls `read` at once, and keeps the source code that it returns in memory. Use it at the top level of a module that
+ * the executor loads at its start. An error of `read` is thrown only when the source is used, because a user's own
+ * bundle of this library lacks our files and may never need them.
  */
 export function keepSource(read: () => Buffer | string): KeptSource {
   try {
@@ -33,7 +34,7 @@ export function keepSource(read: () => Buffer | string): KeptSource {
 
 /** Starts a worker thread from kept source. `bundle` must be CommonJS that requires only Node's own modules. */
 export function startKeptThread(bundle: KeptSource, options: WorkerOptions): Worker {
-  // The thread inherits Node's flags, and has no `require` of its own under --input-type=module.
+  // Pass the bundle a `require`, because the thread inherits Node's flags, and has none under --input-type=module.
   return new Worker(`(function (require) {${bundle()}\n})(process.getBuiltinModule);`, { ...options, eval: true });
 }
 
@@ -57,8 +58,8 @@ export function keepBundle(url: string): void {
     const filename = join(folder, id);
     const run = compileFunction(source(), COMMON_JS_PARAMETERS, { filename });
     const created = { exports: {} };
-    // Register the module before it runs, so that, as in Node, a cyclic import sees the unfinished module. A failed
-    // import can be repeated.
+    // Register the module before it runs, so that, as in Node, a cyclic import sees the unfinished module. If the
+    // module throws, unregister it so that the import can be retried.
     modules.set(id, created);
     try {
       run.call(created.exports, created.exports, requireKept, created, filename, folder);
@@ -77,7 +78,8 @@ export function keepBundle(url: string): void {
       sources.set(`./${name}`, source);
     } else {
       modules.set(`./${name}`, loaded);
-      // A module's `require` function calls this method.
+      // Redirect the loaded module's later imports to `requireKept`. This works because a module's `require` function
+      // calls `module.require`.
       loaded.require = requireKept;
     }
   }

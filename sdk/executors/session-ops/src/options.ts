@@ -8,7 +8,10 @@ import { readCaFile } from '@reelhost/daemon/extra-ca';
 import { parseStoreEntry } from '@reelhost/daemon/store-rule';
 import { Command, Option } from 'commander';
 
-/** One option. `read` throws a sentence that names what is expected; `initial` is read when the option is not given. */
+/**
+ * One option. `read` parses its value, and throws an error that says what is expected if the value is invalid.
+ * `initial` is the default, which `read` parses too.
+ */
 export interface OptionSpec<T> {
   readonly value: string;
   readonly help: string;

@@ -18,8 +18,8 @@ import type { WorkspaceOp } from './services.js';
  */
 export const OUTPUT_BYTES = 256 * 1024;
 /**
- * The bytes of output, over all streams, in an error. The SDK cuts a message at 4,000 characters, and drops details
- * over 16 KiB.
+ * How many bytes of a command's output, over all streams, an error's message and details may include. The SDK cuts a
+ * message at 4,000 characters, and drops details over 16 KiB.
  */
 const ERROR_OUTPUT_BYTES = { message: 3_000, details: 14_000 };
 /**
@@ -74,7 +74,10 @@ export const exec: WorkspaceOp = async (args, run) => {
   return { exitCode, stdout: printed, stderr: stderr.text(), durationMs, ...(truncated ? { truncated } : {}) };
 };
 
-/** Parses the op's arguments. Malformed ones are `exec_not_allowed` too, because the protocol has only that code. */
+/**
+ * Parses the op's arguments. Malformed ones fail with `exec_not_allowed`, like a forbidden command, because the
+ * protocol gives `exec` no separate code for them.
+ */
 function readExec(args: unknown): z.infer<typeof execArgs> {
   try {
     return parseArgs(execArgs, args);

@@ -7,7 +7,7 @@ import { ENVELOPE_BYTES, MAX_INLINE_BYTES, parseArgs } from '@reelhost/session-o
 import { z } from 'zod';
 import type { WorkspaceOp } from './services.js';
 
-/** Deeper than any path that an op can name. */
+/** The maximum and default depth of `listFiles`. It is deeper than any path that an op can name. */
 const MAX_DEPTH = 512;
 
 const writeArgs = z.object({ path: z.string(), content: z.string(), encoding: z.enum(['utf8', 'base64']).nullish() });

@@ -33,7 +33,7 @@ export const hydrate: WorkspaceOp = async (args, run) => {
   if (typeof manifest === 'string') throw new TaskError('invalid_path', manifest);
   const failure = new AbortController();
   const signal = AbortSignal.any([run.signal, failure.signal]);
-  // Each transfer adds several listeners to the signal, so Node would warn of a leak.
+  // Remove the signal's listener limit, because each transfer adds several listeners and Node would warn of a leak.
   setMaxListeners(0, signal);
   // Measure the free space only once, before any download begins, because `room` also removes partly written files.
   const room = await run.files.room();

@@ -38,8 +38,8 @@ const renderArgs = z.object({
 /**
  * {compositionId, args, putUrl, outputName} → {bytes, sha256, durationMs}. The file stays in the workspace as
  * `out/<outputName>`.
- * @throws TaskError render_failed, timeout (also without progress), output_too_large, publish_failed, exec_not_allowed,
- * invalid_path, disk_full, cancelled
+ * @throws TaskError render_failed, timeout (also if the render stalls), output_too_large, publish_failed,
+ * exec_not_allowed, invalid_path, disk_full, cancelled
  */
 export const render: WorkspaceOp = async (args, run) => {
   const { compositionId, args: flags, putUrl, outputName } = parseArgs(renderArgs, args);

@@ -38,8 +38,8 @@ export interface BuildOrder {
 }
 
 /**
- * Splits an image's name into repository and tag, without taking a registry's port for the tag. `base` is the name for
- * a base image that is imported from a folder.
+ * Splits an image's name into repository and tag, without mistaking a registry's port for the tag. The result's `base`
+ * is the repository under which a base image is stored if it is imported from a folder.
  */
 export function readImageName(name: string): { readonly repo: string; readonly tag: string; readonly base: string } {
   const [, repo = name, tag = 'latest'] = /^(.+):([^:/]+)$/.exec(name) ?? [];

@@ -1,8 +1,9 @@
 /**
- * Decides which URLs name the same object, and which responses the source cache may keep. Neither decision grants
- * access, because the store must still answer each job's own request. An ETag is usually unique only within one
- * resource, so two URLs share a cache entry only if they differ in nothing but their signature, or if the ETag is
- * unique across resources.
+ * Decides which URLs name the same object, and which responses the source cache may keep. Neither decision gives a job
+ * access to an object, because each job must still request it from the store with its own URL.
+ *
+ * An ETag usually identifies content only among the versions of one object. So two URLs share a cache entry only if
+ * they differ in nothing but their signature, or if the ETag is unique across objects.
  */
 import { createHash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
@@ -14,30 +15,34 @@ const AZURE_SIGNING = /^(?:st|se|skt|ske)$/;
 const CREDENTIAL = /^x-(?:amz|goog)-credential$/i;
 const ACCESS_KEY = /^(?:x-amz-credential|awsaccesskeyid)=/i;
 const SESSION_TOKEN = /^x-amz-security-token=./i;
-/** Matches the path of a source that our engine client has uploaded. It uses a new name for each execution. */
+/** Matches the path of a source that our engine client has uploaded. The path differs for each execution. */
 const ENGINE_UPLOAD = /\/projects\/[^/]{1,3000}\/sources\/[^/]{1,3000}\/[0-9a-f-]{36}$/;
 
 const STRONG_ETAG = /^"[\x21\x23-\x7e]{1,200}"$/;
 /** Matches an ETag that is a digest, S3's digest of a multipart upload, or a random value of the same length. */
 const UNIQUE_ETAG = /^"[0-9a-f]{32,128}(?:-\d{1,5})?"$/i;
-/** The form of an MD5 or a SHA-256, in hex or base64. Container registries put the algorithm first. */
+/**
+ * Matches an ETag that looks like an MD5 or a SHA-256, in hex or base64. It may start with the algorithm's name, as the
+ * ETags of container registries do.
+ */
 const DIGEST_ETAG = /^"(?:(?:md5|sha-?256)[:=-])?(?:([0-9a-f]{32}|[0-9a-f]{64})|([\w+/-]{22}==|[\w+/-]{43}=))"$/i;
 /**
- * Matches nginx's ETag: the second of the last write, and the size. Apache's ends with a longer time in microseconds.
+ * Matches nginx's ETag, which is the modification time in seconds and the size, in hex. Apache's similar ETag does not
+ * match, because its second part is a time in microseconds, which has too many digits.
  */
 const NGINX_ETAG = /^"([0-9a-f]{1,9})-[0-9a-f]{1,10}"$/;
 /**
- * An earlier modification time is not trusted, because Nix, npm and zip files give every version of a file one fixed
- * time before this date.
+ * The earliest modification time that is trusted. Nix, npm and zip files give every version of a file the same fixed
+ * time, which is before this date.
  */
 const EARLIEST_REAL_MTIME_MS = Date.UTC(2001, 0, 1);
 
-/** The cache's names for an object. Each has 64 hex digits, from which neither path nor query can be read. */
+/** The cache's names for an object. Each is a SHA-256 in hex, so it reveals neither the URL's path nor its query. */
 export interface SourceKey {
   readonly name: string;
   /**
-   * The entry's name that is the same for all temporary S3 credentials. It is used only if {@link isUniqueEtag} accepts
-   * the ETag.
+   * A second name for the entry, which omits the access key, so that URLs with different temporary S3 credentials share
+   * the entry. It is set only for such URLs, and used only if {@link isUniqueEtag} accepts the ETag.
    */
   readonly sharedName: string | undefined;
   /**
@@ -45,11 +50,14 @@ export interface SourceKey {
    * unique across resources.
    */
   readonly isByContent: boolean;
-  /** Equal for objects whose ETags are made in the same way: the uploads to one bucket, or else one object. */
+  /**
+   * Identifies the objects whose ETags the store computes in the same way. Our engine client's uploads to one bucket
+   * form one group, and any other object is a group of its own.
+   */
   readonly group: string;
 }
 
-/** `sha256` is the digest that the op expects, in lower case. */
+/** Returns the cache's names for the object at `url`. `sha256` is the digest that the op expects, in lower case. */
 export function sourceKey(url: URL, sha256: string | undefined): SourceKey {
   const isAzure = url.searchParams.has('sig') && url.searchParams.has('sv');
   const isCloudFront = url.searchParams.has('Key-Pair-Id') && url.searchParams.has('Signature');
@@ -59,8 +67,8 @@ export function sourceKey(url: URL, sha256: string | undefined): SourceKey {
     const [name = ''] = pair.split('=', 1);
     if (pair === '' || SIGNING.test(name)) return [];
     if ((isAzure && AZURE_SIGNING.test(name)) || (isCloudFront && name === 'Policy')) return [];
-    // Keep only a credential's access key, because some stores resolve bucket names per key, and the rest of the
-    // credential changes daily.
+    // Keep a credential's access key, because on some stores the same bucket name means a different bucket for each
+    // key. Drop the rest of the credential, because it changes daily.
     return CREDENTIAL.test(name) ? pair.split(/%2F|\//i, 1) : [pair];
   });
   const upload = sha256 === undefined ? null : ENGINE_UPLOAD.exec(url.pathname);
@@ -101,9 +109,9 @@ export function forbidsKeeping(headers: IncomingHttpHeaders): boolean {
 
 /**
  * Whether the object may have changed without getting a new ETag. An ETag that is made from the modification time stays
- * the same after a second write within the same second. It is trusted only if that time is plausible, and was at least
- * a second old on the store's clock when the body was sent (RFC 9110, 8.8.2.2). The body was sent `ageMs` before
- * `headers`.
+ * the same if the object is written twice within one second. So it is trusted only if that time is plausible, and was
+ * at least a second old on the store's clock when the body was sent (RFC 9110, 8.8.2.2).
+ * @param ageMs how long before the response with `headers` the store sent the body
  */
 export function mayChangeUnseen(etag: string, headers: IncomingHttpHeaders, ageMs: number): boolean {
   if (isUniqueEtag(etag)) return false;
@@ -127,7 +135,8 @@ export function claimedDigest(etag: string, headers: IncomingHttpHeaders): strin
 }
 
 /**
- * Compares content with a {@link claimedDigest}. It computes an MD5 only if the SHA-256 may not settle the comparison.
+ * Compares content with a {@link claimedDigest}. A digest of 32 hex digits is either an MD5 or the first half of a
+ * SHA-256, so for such a digest it computes the content's MD5, unless `knownSha256` already matches.
  */
 export class DigestCheck {
   readonly #md5;

@@ -20,8 +20,8 @@ import { readTrailer, type SourceFacts, TRAILER_BYTES, writeTrailer } from './en
  */
 const BLOCKS_PER_FLUSH = 16;
 /**
- * The time allowed between a store's response and the creation of the cache entry's file. It is added to an entry's
- * age.
+ * The longest expected delay between a store's response and the creation of the cache entry's file. It is added to the
+ * file's age to estimate when the store sent the body.
  */
 const CREATION_DELAY_MS = 2_000;
 
@@ -145,7 +145,8 @@ export class CachedSource {
   async #detachTrailer(pinPath: string): Promise<void> {
     const trailerPath = `${pinPath}.trailer`;
     await writeFile(trailerPath, writeTrailer(basename(this.path), this.facts), { mode: 0o600, flush: true });
-    // Skip this if the entry was evicted or replaced meanwhile, or another job has already detached its trailer.
+    // Replace the entry's file with the trailer file, unless the entry was evicted or replaced meanwhile, or another
+    // job has already detached its trailer.
     if (inodeOf(this.path) === this.stats.ino) {
       publishContent(pinPath, this.path);
       renameSync(trailerPath, this.path);
@@ -216,7 +217,8 @@ export class CachedSource {
 }
 
 /**
- * Makes an entry the last to be evicted. The kernel's own timestamps are too coarse to order uses in quick succession.
+ * Sets an entry's modification time to now, which makes it the last to be evicted. The time comes from `Date.now()`,
+ * because the kernel's own timestamps are too coarse to order uses in quick succession.
  */
 export async function markUsed(path: string): Promise<void> {
   const nowSec = Date.now() / 1_000;

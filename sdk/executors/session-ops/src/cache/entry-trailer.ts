@@ -1,8 +1,8 @@
 /**
- * Reads and writes the trailer of a cache entry. An entry is the object's bytes followed by a trailer. So one rename
- * publishes both, and a reflink can share the object's blocks. Nothing is flushed, because two checksums reveal damage:
- * one covers the trailer and the entry's name, and the other covers the object's bytes. An entry that has been pinned
- * keeps its bytes apart, see entry-content.ts.
+ * Reads and writes the trailer of a cache entry, which holds the entry's metadata. The trailer follows the object's
+ * bytes in the same file, so one rename publishes both, and a reflink can share the object's blocks. A new entry is not
+ * flushed, because two checksums reveal any damage: one covers the trailer and the entry's name, and the other covers
+ * the object's bytes. An entry that has been pinned keeps its bytes in a separate file; see entry-content.ts.
  */
 import { createHash } from 'node:crypto';
 

@@ -22,7 +22,7 @@ export interface EntryPlan {
   readonly declaredBytes: number | undefined;
   /** If set, the cache entry is kept only if its content passes this check. */
   readonly check: DigestCheck | undefined;
-  /** False if the ETag claims a digest that `check` does not compare. */
+  /** False if the ETag contains a digest, but no `check` compares the content with it. */
   readonly isValidated: boolean;
   /**
    * True if the last download from the same bucket or object (`SourceKey.group`) did not match the digest in its ETag.
@@ -78,7 +78,10 @@ export class NewEntry {
     return true;
   }
 
-  /** Appends pieces, and ignores those that were already written. Their memory may be reused once this resolves. */
+  /**
+   * Appends `pieces`, which start at `position` in the body. It does nothing if that position was already written. The
+   * caller may reuse their memory once this resolves.
+   */
   async write(pieces: readonly Buffer[], position: number): Promise<void> {
     if (position < this.#bytes || !this.#isChecking()) return;
     for (const piece of pieces) {
@@ -139,8 +142,8 @@ export class NewEntry {
   }
 
   /**
-   * Extends the unfinished file, and then requests space for it in the cache. In this order, other processes count the
-   * new length when they evict entries.
+   * Extends the unfinished file, and then requests space for it in the cache. The file is extended first so that other
+   * processes already count its new length when they evict entries.
    */
   async #grow(file: FileHandle, bytes: number): Promise<boolean> {
     await file.truncate(bytes + TRAILER_BYTES);

@@ -39,9 +39,9 @@ export interface OtherDownload {
 
 const FOLLOW_MS = 25;
 /**
- * The write rate that sets how soon the disk is checked again: before a program at this rate could use up the spare
- * space. A faster program can still get ENOSPC. So can one that writes while every cache entry is pinned, because
- * checks are rare then.
+ * The fastest rate at which a program is assumed to write. `evictDuring` checks the disk again before a program at this
+ * rate could use up the spare space. A faster program can still get ENOSPC. So can one that writes while every cache
+ * entry is pinned, because the disk is then checked only at the longest interval.
  */
 const FASTEST_BYTES_PER_MS = 4e6;
 const POLL_MS = { minimum: 10, maximum: 500 };
@@ -60,7 +60,7 @@ export class SourceCache {
     readonly options: SourceCacheOptions,
   ) {}
 
-  /** Returns an object's slot in the cache, or undefined while the cache is off. */
+  /** Returns a handle for opening or creating an object's cache entry, or undefined while the cache is off. */
   slot(url: URL, sha256: string | undefined): SourceSlot | undefined {
     const limitBytes = this.options.limitBytes ?? this.folder.defaultLimitBytes();
     return limitBytes === 0 ? undefined : new SourceSlot(this, limitBytes, sourceKey(url, sha256), sha256);
@@ -81,16 +81,16 @@ export class SourceCache {
   }
 
   /**
-   * Evicts entries as free space falls, while `work` runs. The broker does so too, but less often and for its own
-   * reserve.
+   * Evicts entries as free space falls, while `work` runs. The broker evicts too, but it checks less often, and uses
+   * its own threshold of free space.
    */
   async evictDuring<T>(work: () => Promise<T>): Promise<T> {
     let timer: NodeJS.Timeout | undefined;
     const poll = (): void => {
       const laggingBytes = this.folder.evictForSpace(this.options.reserveBytes);
       const slackBytes = this.folder.slackBytes(this.options.reserveBytes);
-      // Count the cache as exhausted only if both the eviction and the read after it show a shortage, because free
-      // space may have changed in between.
+      // Poll at the longest interval if nothing more can be evicted. Require both the eviction and the measurement
+      // after it to show a shortage, because free space may have changed in between.
       const isExhausted = this.folder.isExhausted && laggingBytes === 0 && slackBytes < 0;
       const ms = isExhausted ? POLL_MS.maximum : slackBytes / FASTEST_BYTES_PER_MS;
       timer = setTimeout(poll, Math.min(POLL_MS.maximum, Math.max(POLL_MS.minimum, ms)));
@@ -103,7 +103,11 @@ export class SourceCache {
     }
   }
 
-  /** Empties the cache if `error` is a full disk that `statfs` did not show, such as a user's quota. @returns whether that freed space */
+  /**
+   * Empties the cache if `error` is a system call's report of a full disk. This handles shortages that `statfs` does
+   * not show, such as an exceeded user quota.
+   * @returns whether that freed space
+   */
   evictAfter(error: unknown): boolean {
     const { syscall } = error as NodeJS.ErrnoException;
     if (syscall === undefined || fullDiskCode(error) === undefined) return false;
@@ -121,7 +125,7 @@ export class SourceCache {
   }
 }
 
-/** One object's slot in the cache, which may or may not hold an entry. */
+/** A handle for opening or creating one object's cache entry, which may not exist yet. */
 export class SourceSlot {
   constructor(
     private readonly cache: SourceCache,
@@ -176,8 +180,8 @@ export class SourceSlot {
     const claimed = isByContent || this.sha256 === undefined ? claimedDigest(etag, headers) : undefined;
     if (isByContent && (claimed === undefined || (claimed.length > 32 && claimed !== this.sha256))) return undefined;
     const isDoubted = claimed !== undefined && this.cache.doubted.has(group);
-    // If the last download of this group did not match its ETag, use a random name, so that no other job waits for an
-    // entry that may be discarded.
+    // If the last download from this bucket or object did not match its ETag, give the unfinished file a random name,
+    // so that no other job waits for an entry that may be discarded.
     const version = isDoubted ? randomUUID() : createHash('sha256').update(etag).digest('hex').slice(0, 16);
     const path = join(this.cache.folder.path, isUniqueEtag(etag) ? sharedName : name);
     const unfinishedPath = `${path}.${version}${UNFINISHED_SOURCE}`;
@@ -208,8 +212,8 @@ export class SourceSlot {
   }
 
   /**
-   * Whether a new entry fits both the cache's size limit and the disk, which must also hold the session's file. It may
-   * evict other entries to meet the limit, but not for an entry that could not be kept anyway.
+   * Returns whether a new entry fits both the cache's size limit and the disk, which must also hold the session's copy.
+   * With `mayEvict`, it evicts other entries to meet the limit, but only if the new entry will then fit.
    */
   #admit(bytes: number, comingBytes: number, mayEvict: boolean): boolean {
     const { folder, options } = this.cache;
@@ -244,8 +248,8 @@ async function follow(path: string, signal: AbortSignal, onBytes: (bytes: number
 }
 
 /**
- * Returns how many bytes an unfinished entry has received. A download whose process was killed is reported as `stalled`
- * too.
+ * Returns how many bytes an unfinished entry has received, or `gone` if its file cannot be read. Returns `stalled` if
+ * the file has not changed for STALLED_SOURCE_MS, which also happens if the downloading process was killed.
  */
 function progressOf(path: string): number | 'stalled' | 'gone' {
   try {

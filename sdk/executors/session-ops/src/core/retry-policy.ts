@@ -1,10 +1,10 @@
 /**
  * Decides what the answer of an object store means, and how long to wait before the next try.
  *
- * The executor tries again when that can help: after connection faults, interim answers, and errors that the store
- * calls transient. It does not retry an expired or refused URL (403, or 400 with ExpiredRequest), but the op's error is
- * retryable, because the engine client can get a new URL. The executor follows no redirect, because the URL grants one
- * object at one host.
+ * The executor retries after connection errors, 1xx statuses, and errors that the store calls transient. It does not
+ * retry an expired or refused URL (403, or 400 with ExpiredRequest), but the op's error is retryable, because the
+ * engine client can get a new URL. The executor follows no redirect, because the URL grants access to only one object
+ * on one server.
  */
 import { isTransientStoreAnswer } from '@reelhost/media';
 import { MAX_RETRY_AFTER_MS } from '@reelhost/media/internal';

@@ -17,9 +17,9 @@ const statArgs = z.object({ path: z.string() });
 
 /**
  * {path, maxBytes} → {content, encoding, bytes}. The encoding is `utf8` for valid UTF-8, and otherwise `base64`. Text
- * with many control characters may be sent as `base64` too, which is shorter.
- * @throws TaskError file_too_large when the file, or the answer as JSON, is larger than allowed: never a silent short
- * read.
+ * with many control characters may be sent as `base64` too, which is shorter than their JSON escapes.
+ * @throws TaskError file_too_large if the file, or the answer as JSON, is larger than allowed. The content is never
+ * truncated.
  */
 export const read: Op = async (args, run) => {
   const { path, maxBytes } = parseArgs(readArgs, args);

@@ -45,14 +45,14 @@ export interface Services {
     readonly hostReserveBytes: number;
   }): SourceCache | undefined;
   /**
-   * Whether the executor's programs run in a sandbox that protects the content and mode of a pinned source. If so, the
-   * executor's own ops must make the pins visible in that sandbox, and unpin any file that they write. Otherwise those
-   * ops only ever see copies.
+   * Whether sources may be pinned for this executor, because its programs run in a sandbox that protects a pin's
+   * content and mode. If so, the ops that the executor adds must make the pins visible in that sandbox, and unpin any
+   * file that they write. Otherwise all pins are replaced by copies before those ops run.
    */
   canPin?(): boolean;
   /**
-   * Opens the files of a session that do not lie in its folder on the host. It is called for every op, with the op's
-   * name.
+   * Opens a session's files, for an executor that keeps them somewhere other than the session's folder on the host. It
+   * is called for every op, with the op's name.
    */
   openFiles?(
     session: { id: string; dir: string; spec?: unknown },
@@ -61,7 +61,7 @@ export interface Services {
   ): Promise<SessionFiles>;
 }
 
-/** One op: its session, its limits, and where progress goes. */
+/** The context of a running op: its session, its limits, and a function that reports its progress. */
 export interface OpRun<S extends Services = Services> {
   /** The session's files, as the common ops use them. */
   files: SessionFiles;
@@ -74,8 +74,8 @@ export interface OpRun<S extends Services = Services> {
   cache?: SourceCache | undefined;
   signal: AbortSignal;
   /**
-   * The op's time limit at a gateway, whose clock runs even while the work is suspended. It is infinite if the op's
-   * limit pauses during a suspension.
+   * The time limit of a gateway's op, which keeps running while the work is suspended. The value is infinite for a job
+   * whose limit pauses during a suspension, such as a local ffmpeg run.
    */
   timeLimitMs: number;
   /** The gateway's id of the job that this op belongs to. */
@@ -84,7 +84,8 @@ export interface OpRun<S extends Services = Services> {
   /** Adds a line to the job's log on this host. */
   warn?(text: string): void;
   /**
-   * Set if the files are a user's, on mounts that may hang. Resolves once all disks of the job answer.
+   * Resolves once all disks of the job respond. It is present only if the op works on a user's own files, whose mounts
+   * may hang.
    * @throws the reason of `signal`
    */
   waitForDisks?(): Promise<void>;

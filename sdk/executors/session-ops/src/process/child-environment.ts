@@ -1,7 +1,7 @@
 /**
- * Builds the environment of ffmpeg and ffprobe from nothing. Nothing is inherited, because a variable may be an
- * instruction: FFREPORT writes a log anywhere, presets come from HOME, LADSPA_PATH loads code, http_proxy and
- * FONTCONFIG_FILE redirect.
+ * Builds the environment of ffmpeg and ffprobe. It inherits no variable, because variables can change what they do:
+ * FFREPORT writes a log to any path, presets are read from HOME, LADSPA_PATH loads code, http_proxy reroutes requests,
+ * and FONTCONFIG_FILE selects another font configuration.
  */
 
 /** `home` is an empty directory of the session; `fontconfigFile` names the configuration of the bundled fonts. */

@@ -69,10 +69,10 @@ export interface ChildRequest {
   onStarted?: (pid: number, stop: (reason: StopReason) => void, tree: ProcessTree) => void;
   killAfterMs?: number;
   /**
-   * Until this signal fires, only the program's process group and its descendants are killed and awaited. Daemons that
-   * the program has started therefore outlive the run and this process. An abort or a timeout sends the daemons only
-   * SIGTERM, and the caller must end them. If this signal fires after that, they are killed, even if the run has
-   * returned.
+   * Spares the daemons that the program starts, until this signal fires. Until then, only the program's process group
+   * and its descendants are killed and awaited, so the daemons can outlive the run and this process. An abort or a
+   * timeout sends the daemons only SIGTERM, and the caller must end them. If this signal fires after such an abort or
+   * timeout, the daemons are killed, even if `runChild` has returned.
    */
   sparesDaemonsUntil?: AbortSignal | undefined;
   /** If this process dies before it has stopped the run, the guard sends SIGTERM shortly before its SIGKILL. */
@@ -83,8 +83,8 @@ export interface ChildRequest {
    */
   leftovers?: LeftoverGrace;
   /**
-   * Connects the run to a task's sandbox. Leftover processes in the sandbox also get their grace period, but none can
-   * escape from the process tree.
+   * Connects the run to a task's sandbox. The grace period of `leftovers` applies in the sandbox too, but every process
+   * there counts as part of the process tree, even a host that the program starts.
    */
   sandbox?: SandboxLink;
   /**
@@ -111,7 +111,7 @@ export type ChildOutcome =
       killed?: readonly string[];
       /** Set if the tree got SIGKILL because it was still running this many milliseconds after SIGTERM. */
       killedAfterMs?: number;
-      /** A process outside the tree still had the output open. */
+      /** True if the output may be incomplete, because a process outside the tree still had a pipe open. */
       isOutputCut?: boolean;
     }
   | { kind: 'not_started'; code: string; message: string };
@@ -296,7 +296,8 @@ function ended(stream: NodeJS.ReadableStream): Promise<void> {
 async function withDeadline(work: Promise<unknown>, ms: number): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<boolean>((resolve) => {
-    // After a stall, timers fire before pending I/O. Give the pipes a turn to be read, and one to close.
+    // Wait two more turns of the event loop, one for the pipes to be read and one for them to close. If the event loop
+    // was blocked, this timer fires before the pending I/O is handled.
     timer = setTimeout(() => setImmediate(() => setImmediate(resolve, false)), ms);
   });
   const isInTime = await Promise.race([work.then(() => true), late]);

@@ -11,9 +11,12 @@ const PASS_ON_MS = 500;
 const readersByGroup = new Map<number, number[]>();
 
 /**
- * Keeps the output FIFOs of a `docker` client open in the guard, because the client would otherwise die of SIGPIPE
- * before it has passed SIGTERM on. The FIFOs must still break if the guard is killed too, because Docker cannot stop a
- * container whose client is stuck in a write.
+ * Opens the output FIFOs of a `docker` client for reading when its process group is registered with the guard, and
+ * closes them when it is released. Otherwise the client would die of SIGPIPE after the executor's death, before it has
+ * passed SIGTERM on.
+ *
+ * Only the guard holds these extra read ends, so the client's writes fail instead of blocking if the guard is killed
+ * too. That matters because Docker cannot stop a container whose client is stuck in a write.
  */
 export function onGroupChange(leader: number, marker: string | undefined): void {
   for (const reader of readersByGroup.get(leader) ?? []) closeSync(reader);

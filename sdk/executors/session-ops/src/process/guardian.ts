@@ -1,4 +1,7 @@
-/** Creates the SDK's program guard, extended to children that have left their process group; see guardian-main.ts. */
+/**
+ * Creates the executor's guard. It extends the SDK's guard to also kill children that have left their process group;
+ * see guardian-main.ts.
+ */
 import { createProgramGuard, type ProgramGuard } from '@reelhost/sdk/program-guard';
 import { ownFile } from '../built-file.js';
 

@@ -7,7 +7,10 @@ import { existsSync, openSync, readdirSync, readFileSync } from 'node:fs';
 const OWN_FILES = '/proc/self/fdinfo';
 const O_CLOEXEC = 0o2000000;
 
-/** The inherited descriptors are found only once, because Node sets close-on-exec on those that it opens later. */
+/**
+ * Caches the inherited descriptors, and in `cover` a descriptor of /dev/null. One scan is enough, because Node sets
+ * close-on-exec on the descriptors that it opens later.
+ */
 let inherited: { readonly fds: readonly number[]; readonly cover: number } | undefined;
 
 /** Returns the entries of `stdio`, from the descriptor `first` on, that replace each inherited file by /dev/null. */

@@ -29,8 +29,8 @@ export interface Command {
 export function limited<C extends Command>(command: C, fileBytes: number, threads = 0): C {
   if (PRLIMIT === undefined) return command;
   const size = Number.isSafeInteger(fileBytes) ? [`--fsize=${fileBytes}`] : [];
-  // Base `--data` on the machine's whole memory. It also counts memory that is only reserved, such as thread stacks, so
-  // a container's memory limit would be too tight.
+  // Base `--data` on the machine's whole memory, not on a container's memory limit. That limit would be too tight,
+  // because `--data` also counts memory that is only reserved, such as thread stacks.
   const limits = [...size, `--nofile=${OPEN_FILES}`, `--data=${totalmem() + threads * STACK_BYTES}`, '--core=0'];
   return { ...command, program: PRLIMIT, argv: [...limits, '--', command.program, ...command.argv] };
 }
@@ -54,8 +54,8 @@ export function yieldToOthers(pid: number, priority: Priority | 'normal', isNice
 }
 
 /**
- * Calls `spawn` so that its child inherits this `oom_score_adj`. Setting it afterwards would miss the child's first
- * children, and overwrite a score that the child has set itself.
+ * Sets this process's `oom_score_adj` to `score` while it calls `spawn`, so that the child inherits it. Setting the
+ * child's score afterwards would miss its first children, and overwrite a score that it has set itself.
  */
 export function withOomScore<T>(score: number | undefined, spawn: () => T): T {
   const file = '/proc/self/oom_score_adj';
