@@ -24,22 +24,22 @@ export function maxBufferedBytes(maxFrameBytes: number): number {
   return 2 * maxFrameBytes + 8;
 }
 
-/** `succeeded.result` as JSON text on a Tay v1 connection. */
+/** The maximum size of `succeeded.result` as JSON text on a Tay v1 connection. */
 export const MAX_RESULT_BYTES = 65_536;
-/** `failed.error` as JSON text on a Tay v1 connection. */
+/** The maximum size of `failed.error` as JSON text on a Tay v1 connection. */
 export const MAX_ERROR_BYTES = 8_192;
 /**
  * The maximum size of `succeeded.result` as JSON text on a `reelhost.1` connection: 4 MiB, plus space for the fields
  * around the content.
  */
 export const MAX_RESULT_BYTES_EXTENSION = 4_194_304 + 65_536;
-/** `failed.error` as JSON text on a `reelhost.1` connection. */
+/** The maximum size of `failed.error` as JSON text on a `reelhost.1` connection. */
 export const MAX_ERROR_BYTES_EXTENSION = 65_536;
-/** `failed.error.details` as JSON text. */
+/** The maximum size of `failed.error.details` as JSON text. */
 export const MAX_ERROR_DETAILS_BYTES = 16_384;
-/** The length of `failed.error.type`. */
+/** The maximum length of `failed.error.type`. */
 export const MAX_ERROR_TYPE_BYTES = 128;
-/** `args` of one job as JSON text on a Tay v1 connection. */
+/** The maximum size of a job's `args` as JSON text on a Tay v1 connection. */
 export const MAX_ARGS_BYTES = 262_144;
 
 /**
@@ -48,7 +48,7 @@ export const MAX_ARGS_BYTES = 262_144;
  */
 export const MAX_ARGS_BYTES_EXTENSION = 4_194_304 + 65_536;
 
-/** The length of request, runtime, submission, declaration, reservation and execution ids. */
+/** The maximum length of request, runtime, submission, declaration, reservation and execution ids. */
 export const MAX_ID_BYTES = 128;
 /** The maximum length of a message's `type`. */
 export const MAX_TYPE_BYTES = 64;
@@ -66,7 +66,7 @@ export const MAX_OUTSTANDING_REQUESTS = 64;
  * A broker accepts at least this many simultaneous connections to one socket, unless it is configured to accept fewer.
  */
 export const MAX_CONNECTIONS = 128;
-/** Bytes of a Unix socket path that every supported system accepts. */
+/** The maximum length of a Unix socket's path. Every supported system accepts a path of this length. */
 export const MAX_SOCKET_PATH_BYTES = 100;
 /**
  * The suffix that turns a shared socket's path into that of the owner's socket. The longest path plus this suffix still
@@ -84,18 +84,18 @@ export const MAX_JOB_TIMEOUT_MS_EXTENSION = 3_153_600_000_000;
 export const MAX_RETRIES = 65_534;
 /** The queue of a job that names none. */
 export const DEFAULT_QUEUE = 'default';
-/** The length of a cron expression. */
+/** The maximum length of a cron expression. */
 export const MAX_CRON_BYTES = 256;
 
 /** The highest `priority`. Its negative is the lowest. */
 export const MAX_PRIORITY = 1_000_000;
 /** The maximum number of job ids in the option `after`. */
 export const MAX_DEPENDENCIES = 1_024;
-/** The length of the option `cwd`. */
+/** The maximum length of the option `cwd`. */
 export const MAX_CWD_BYTES = 4_096;
-/** The length of the option `step`. */
+/** The maximum length of the option `step`. */
 export const MAX_STEP_NAME_BYTES = 128;
-/** The length of the option `name`. */
+/** The maximum length of the option `name`. */
 export const MAX_JOB_NAME_BYTES = 255;
 /** The maximum number of resources in the option `uses`. */
 export const MAX_USED_RESOURCES = 32;
@@ -108,15 +108,15 @@ export const MAX_HOLD_WAITERS = 1_024;
 /** The longest `hello.max_silence_ms`: a day. */
 export const MAX_SILENCE_MS = 86_400_000;
 
-/** The length of `hello.software`. */
+/** The maximum length of `hello.software`. */
 export const MAX_SOFTWARE_BYTES = 128;
 /** The maximum number of entries in `hello.resume`. */
 export const MAX_RESUME_ENTRIES = 1_024;
-/** `declarations.<task>.attributes` as JSON text. */
+/** The maximum size of `declarations.<task>.attributes` as JSON text. */
 export const MAX_ATTRIBUTES_BYTES = 16_384;
 /** The maximum number of entries in each of `declarations.<task>.ops` and `declarations.<task>.idempotent_ops`. */
 export const MAX_TASK_OPS = 256;
-/** `open_session.labels` as JSON text. */
+/** The maximum size of `open_session.labels` as JSON text. */
 export const MAX_LABELS_BYTES = 4_096;
 /** The maximum number of job ids in one `watch` or `inspect` request. */
 export const MAX_WATCHED_JOBS = 1_024;
@@ -129,7 +129,7 @@ export const SECRET_PREFIX = 'reelhost-secret:';
 export const MAX_SECRETS = 16_384;
 /** The maximum total size of the names and values in `enqueue.secrets`. */
 export const MAX_SECRETS_BYTES = 4_194_304;
-/** `progress.progress` as JSON text. */
+/** The maximum size of `progress.progress` as JSON text. */
 export const MAX_PROGRESS_BYTES = 4_096;
 /** `close_session.grace_ms` when none is given. */
 export const DEFAULT_CLOSE_GRACE_MS = 8_000;
@@ -141,7 +141,7 @@ export const MAX_CANCEL_WAIT_MS = 20_000;
 export const DEFAULT_INSPECT_LIMIT = 100;
 /** The largest `inspect.limit`. */
 export const MAX_INSPECT_LIMIT = 500;
-/** The length of a cursor of `inspect`. */
+/** The maximum length of a cursor of `inspect`. */
 export const MAX_CURSOR_BYTES = 512;
 
 /** The value limits of a Tay v1 frame. Tay's engine accepts only 32 levels, but its own client sends 33. */
@@ -168,7 +168,10 @@ export interface RequestLimits {
   readonly maxNameBytes: number;
   readonly maxTasksPerMessage: number;
   readonly maxConcurrency: number;
-  /** The maximum size of a schedule's arguments. The broker checks the arguments of `enqueue` itself. */
+  /**
+   * The maximum size of a schedule's arguments. The size of the arguments of `enqueue` is checked by the broker, not by
+   * `parseRequest`.
+   */
   readonly maxArgsBytes: number;
   readonly defaultTimeoutMs: number;
   readonly maxTimeoutMs: number;

@@ -1,4 +1,4 @@
-/** Writes messages as JSON text. Raw parts (`args`, `result`, `details`) go into it unchanged. */
+/** Writes messages as JSON text. {@link RawJson} values (`args`, `result`, `details`) are written unchanged. */
 import type { WireError } from './broker-messages.js';
 import type { ErrorCode } from './error-codes.js';
 import { type Encodable, quote, RawJson, stringify } from './json/raw.js';
@@ -20,7 +20,7 @@ export function encode(type: string, requestId: string | undefined, fields: Mess
   return `${text}}`;
 }
 
-/** An `error` message. Without a request id it is the last one of the connection. */
+/** Returns an `error` message as JSON text. An error without a request id is the last message on its connection. */
 export function encodeError(
   requestId: string | undefined,
   code: ErrorCode,

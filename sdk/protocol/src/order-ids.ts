@@ -1,7 +1,7 @@
 /**
- * Puts a marker into the id of each job that has a command order: the files in the state directory that describe a
- * user's command. Nobody then needs to search the disk for the command order of an unmarked job, and an executor can
- * tell a lost order from a job that never had one. The marker alone grants no rights.
+ * Puts a marker into the id of each job that has an order: the files in the state directory that describe a user's
+ * command. For an unmarked job, no process needs to look for an order on disk. An executor can also tell a job whose
+ * order is lost from one that never had one. The marker alone grants no rights.
  */
 
 /** The suffix that marks a job id. The 80 bits before it are random. */
@@ -11,7 +11,7 @@ export function hasCommandOrder(jobId: string): boolean {
   return jobId.endsWith(ORDER_MARK);
 }
 
-/** Turns any job id into that of a job with an order. */
+/** Marks a job id as having an order. It appends the marker and drops as many leading digits, to keep the length. */
 export function withOrderMark(jobId: string): string {
   return jobId.slice(ORDER_MARK.length) + ORDER_MARK;
 }

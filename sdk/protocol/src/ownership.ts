@@ -6,7 +6,7 @@
  */
 import { shellWord } from './shell-words.js';
 
-/** Owner and mode of an entry, as in `fs.Stats`. */
+/** The owner and mode of a file or folder, as in `fs.Stats`. */
 export interface Owned {
   readonly uid: number;
   readonly gid: number;
@@ -15,7 +15,7 @@ export interface Owned {
 
 const STICKY_FOLDER = 0o041000;
 
-/** The id of the user whose entries this process trusts, besides root's. */
+/** Returns the id of the user who runs this process. Only files of this user and of root are trusted. */
 export function ownUser(): number {
   return process.getuid?.() ?? 0;
 }
@@ -26,8 +26,9 @@ export function isForeign(entry: Owned, own: number = ownUser()): boolean {
 }
 
 /**
- * Whether users other than the owner may write. A group with the owner's number is the owner's private group. In a
- * sticky folder such as /tmp others can add entries, but cannot replace ours.
+ * Whether users other than the owner may write to a file or folder. Write access for the group does not count if `gid`
+ * equals `uid`, because that is the owner's private group. A sticky folder such as /tmp does not count either, because
+ * other users can add entries to it but cannot replace ours.
  */
 function isOpenToOthers({ uid, gid, mode }: Owned): boolean {
   if ((mode & STICKY_FOLDER) === STICKY_FOLDER) return false;

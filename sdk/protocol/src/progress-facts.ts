@@ -1,13 +1,14 @@
 /**
- * Reads the structured facts that a progress report carries beside its `detail`, so that no reader has to parse that
- * text. A malformed fact is dropped and the report is still accepted, because brokers up to 0.8.0 ignore these fields.
+ * Reads the fields `pace` and `outage` of a progress report, which save readers from parsing the text in `detail`. A
+ * malformed field is dropped and the report is still accepted, because brokers up to 0.8.0 ignore these fields and so
+ * accept such a report too.
  */
 
 /** How fast an encode advances. */
 export interface EncodePace {
   /** Seconds of media for each second of work. */
   readonly speed?: number;
-  /** Seconds of media that are written. */
+  /** The seconds of media written so far. */
   readonly time?: number;
   /** Seconds of work that are probably left. */
   readonly eta?: number;
@@ -18,7 +19,7 @@ export interface ReportedOutage {
   readonly gateway: string;
   /** Why the latest request failed. */
   readonly why: string;
-  /** The gateway's last answer to this host, in Unix milliseconds. Absent if it has never answered. */
+  /** When the gateway last answered this host, in Unix milliseconds. Absent if it has never answered. */
   readonly since?: number;
 }
 
@@ -31,10 +32,10 @@ export interface ReportedFacts {
 
 /** The maximum combined length of an outage's `gateway` and `why`, which keeps a report within `MAX_PROGRESS_BYTES`. */
 const MAX_OUTAGE_CHARS = 512;
-/** The latest time that a `Date` can hold. */
+/** The maximum for the numbers in `pace` and `outage`. It is the latest time that a `Date` can hold. */
 const MAX_AMOUNT = 8.64e15;
 
-/** Returns the well-formed facts of a report, without its other fields. */
+/** Returns the valid parts of a report's `pace` and `outage`, without its other fields. */
 export function reportedFacts(report: object): ReportedFacts {
   const { pace, outage } = membersOf(report);
   const { speed, time, eta } = membersOf(pace);

@@ -68,7 +68,7 @@ const FAULTS = {
 /** Why a text is not valid JSON. */
 export type MalformedReason = keyof typeof JSON_FAULTS;
 
-/** The exact fault, for our own code. It is not sent. */
+/** Identifies a fault more precisely than its error code does. It is not sent to the peer. */
 export type FaultCause = keyof typeof FAULTS;
 
 /** Why a stream or a payload cannot be read. Fatal to the connection. */
@@ -80,7 +80,7 @@ export interface ProtocolFault {
   readonly reason: string;
 }
 
-/** Builds the fault of a cause. `where` follows the problem in brackets. */
+/** Builds the fault for `cause`. `where` is a position such as `at byte 7`, which the message shows in brackets. */
 export function protocolFault(cause: FaultCause, where?: string): ProtocolFault {
   const [code, wrong, advice] = FAULTS[cause];
   return { code, cause, reason: `${wrong}${where === undefined ? '' : ` (${where})`}; ${advice}` };

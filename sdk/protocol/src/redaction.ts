@@ -1,12 +1,13 @@
 /**
- * Removes secrets from one log line. This is the last step before a line leaves the process. It does not replace care:
- * no code may log a secret.
+ * Removes secrets from one log line, as the last step before the line leaves the process. This is only a safeguard:
+ * code must still never log a secret.
  *
- * It finds the query and the user in URLs, Authorization headers, JSON Web Tokens, senders' tokens and PEM private keys. It also
- * finds the values of names such as `jobToken`, `sig`, `credential` or `password`, in JSON and as `name=value`.
+ * It redacts the query and user info of URLs, Authorization headers, JSON Web Tokens, senders' tokens and PEM private
+ * keys. It also redacts the values of names such as `jobToken`, `sig`, `credential` or `password`, in JSON and as
+ * `name=value`.
  *
- * It reads JSON inside JSON strings at any depth. A line of JSON stays JSON. Ordinary text about tokens stays readable.
- * The time grows with the length of the line only.
+ * It handles JSON inside JSON strings at any depth, and a line of JSON stays valid. Prose that only mentions a word
+ * such as "token" stays readable. The running time is linear in the length of the line.
  */
 import { stringEnd } from './json/text.js';
 
@@ -65,7 +66,10 @@ function redactUrl(
   return `${scheme}${userinfo === undefined ? '' : `${MARK}@`}${rest}${query === undefined ? '' : `?${MARK}`}`;
 }
 
-/** Empties strings, objects and arrays that are the value of a secret member. */
+/**
+ * Redacts the values of JSON members that hold a secret. A string becomes `[redacted]`, and an object or array becomes
+ * empty.
+ */
 function redactMembers(text: string): string {
   let out = '';
   let from = 0;

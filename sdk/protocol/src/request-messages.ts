@@ -1,7 +1,4 @@
-/**
- * Declares the messages of clients and executors, as they are on the wire. `parseRequest` (request-reader.ts) reads
- * them from envelopes.
- */
+/** Declares the messages of clients and executors, as `parseRequest` (request-reader.ts) returns them. */
 
 import type { ResourceCounts, ResourceUnits } from './host-policy.js';
 import type { GivenLabels } from './job-labels.js';
@@ -52,8 +49,9 @@ export interface Hello extends Base<'hello'> {
   /** The job `within_job` waits only for a limited time, so its wait never counts as part of a deadlock. */
   readonly timed_wait?: boolean;
   /**
-   * A queued job does not start during a pause or a stop merely because the job `within_job` waits for it. The policy's
-   * `starts_own_jobs` makes an exception.
+   * Normally a queued job may start during a pause or a stop if a running job waits for it. This flag turns that off
+   * for the jobs that `within_job` waits for through this client. The policy's `starts_own_jobs` makes an exception for
+   * the jobs that `within_job` has submitted itself.
    */
   readonly passive_wait?: boolean;
   /** The running job for which this client enqueues and retries jobs, even if it does not wait. Default: `within_job`. */
@@ -75,7 +73,7 @@ export interface TaskDeclaration {
   readonly idempotent_ops: readonly string[];
 }
 
-/** Adds task keys; `declarations` only with the extension. */
+/** Registers an executor's tasks. `declarations` is read only on a `reelhost.1` connection. */
 export interface RegisterTasks extends Base<'register_tasks'> {
   readonly tasks: readonly string[];
   readonly declarations?: Readonly<Record<string, TaskDeclaration>>;
@@ -87,12 +85,12 @@ export interface EnqueueOptions extends GivenLabels {
   readonly submission_id?: string;
   /** From `delay` (seconds) or `delay_ms`. */
   readonly delay_ms?: number;
-  /** UTC milliseconds; the past means now. */
+  /** The earliest start, in UTC milliseconds. With a time in the past, the job is due at once. */
   readonly run_at?: number;
   readonly retries: number;
   /**
-   * Set if the request named a value for `retries` that equals the broker's default. That value then still overrides
-   * the task's `retries`.
+   * Set if the request specified `retries` with the same value as the broker's default. The flag tells this from an
+   * omitted `retries`, because only a specified value overrides the task's `retries`.
    */
   readonly explicit_retries?: boolean;
   /** From `timeout` (seconds) or `timeout_ms`. */
@@ -102,7 +100,7 @@ export interface EnqueueOptions extends GivenLabels {
   readonly availability_key?: string;
   /** Extension: a job with a higher priority runs first. Absent if the priority is 0. */
   readonly priority?: number;
-  /** Extension: ids of the jobs that must end first, each once. */
+  /** Extension: the ids of the jobs that must end first, without duplicates. */
   readonly after?: readonly string[];
   /**
    * Extension: with `failure` the job runs only if a job of `after` has failed, and with `always` whatever their
@@ -122,7 +120,8 @@ export interface EnqueueOptions extends GivenLabels {
   /** Extension: the step's name, unique within one attempt of `parent`. */
   readonly step?: string;
   /**
-   * Extension: a text, such as a digest, that stands for whatever defines a step's work besides its task and arguments.
+   * Extension: a text, such as a digest, that identifies a step's inputs other than its task and arguments. The broker
+   * replays the step only if this text is unchanged.
    */
   readonly fingerprint?: string;
 }
@@ -208,8 +207,8 @@ export type Succeeded = Base<'succeeded'> &
   OutcomeRef & {
     readonly result: RawJson;
     /**
-     * Extension: the periods in which processes outlived a program of the job. The broker compares them with the job's
-     * steps.
+     * Extension: the periods in which processes outlived a program of the job. The broker uses them to detect steps
+     * that the job did not wait for.
      */
     readonly leftovers?: readonly LeftoverPeriod[];
   };
@@ -233,7 +232,7 @@ export interface FailureReport {
   readonly message?: string;
   /** From `traceback`, or else from `stack`. */
   readonly traceback?: string;
-  /** Tay's Node client gives the reason of a refusal here. */
+  /** Why the executor refused to run the job, such as `over_capacity`. Tay's Node client sets it. */
   readonly code?: string;
   /** Extension: whether the same work may succeed if it is enqueued again. The default is false. */
   readonly retryable?: boolean;
@@ -273,7 +272,7 @@ export interface Inspect extends Base<'inspect'> {
   readonly tasks?: readonly string[];
   /** The jobs to check for steps, if `what` is `with_steps`. */
   readonly job_ids?: readonly string[];
-  /** Leaves out steps and other parts of jobs. */
+  /** Leaves out the jobs that belong to another job, such as steps and the parts of a chunked encode. */
   readonly top_level?: boolean;
 }
 
@@ -294,7 +293,7 @@ export type Request =
       readonly if_waiting?: boolean;
       readonly cancel_id?: string;
       readonly undelivered?: boolean;
-      /** With `undelivered`: the name of the step whose output could not be passed on, if that step has no job. */
+      /** With `undelivered`: the name of a step that the host could not store, and that `job_id` cannot identify. */
       readonly step?: string;
     })
   | Schedule

@@ -2,8 +2,8 @@
  * Reads a request from an envelope, or returns the error for the reply.
  *
  * Frequent messages (enqueue, started, succeeded) are read without parsing their args or results. A refusal with
- * `fatal: true` ends the connection. The broker's core checks all that depends on its state: hello first, its own
- * limits, unknown ids.
+ * `fatal: true` ends the connection. Checks that depend on the broker's state are left to its core: that `hello` comes
+ * first, that the broker's own limits are kept, and that ids are known.
  */
 import { defaultOptions, isName, type OptionsResult, readOptions } from './enqueue-options.js';
 import { type Envelope, isBoundedText } from './envelope.js';
@@ -33,7 +33,7 @@ export interface RequestContext {
   readonly limits?: RequestLimits;
 }
 
-/** The types only a `reelhost.1` connection may use. */
+/** The request types that only a `reelhost.1` connection may use. */
 export const EXTENSION_REQUESTS: ReadonlySet<string> = new Set<RequestType>([
   'open_session',
   'close_session',

@@ -72,7 +72,7 @@ const NOT_FOR_SCHEDULES = {
   parent: 'only a single job can be a step',
 } as const;
 
-/** The options of every firing, or a sentence about what is wrong. */
+/** Reads the options for the jobs that a schedule enqueues. Returns an error message if they are invalid. */
 function readFiringOptions(value: JsonValue | undefined, limits: RequestLimits, extension: boolean): OptionsResult {
   const options = readOptions(value, limits, extension);
   if (typeof options === 'string') return options;
@@ -93,7 +93,7 @@ export function readRunSchedule(envelope: Envelope): RequestResult {
   return accept({ type: 'run_schedule', request_id: envelope.requestId, schedule_id, submission_id });
 }
 
-/** Reads `schedules`, which asks for a page of them. */
+/** Reads the request `schedules`, which asks for one page of the list of schedules. */
 export function readSchedulesPage(envelope: Envelope): RequestResult {
   const limit = envelope.value('limit') ?? DEFAULT_PAGE;
   if (typeof limit !== 'number' || !Number.isInteger(limit) || limit < 1 || limit > MAX_PAGE) {

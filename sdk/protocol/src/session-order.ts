@@ -43,7 +43,10 @@ export interface SessionOrderParts {
   readonly argsText: string;
   readonly opId: string;
   readonly jobId: string;
-  /** The op has come from a reelhost gateway. An offered task refuses an op without this flag. */
+  /**
+   * Set if the op asks to run an offered task and comes from a reelhost gateway. The executor refuses to run an offered
+   * task without this flag.
+   */
   readonly ownGateway?: boolean | undefined;
   readonly session: {
     readonly id: string;

@@ -1,10 +1,10 @@
 /**
- * Decides the path of the broker's socket, and who may own its folder. The broker and its clients use the first that
- * applies of: an explicit path, `TAY_SOCKET_PATH`, `REELHOST_HOME`, `/run/tay` if it exists, `XDG_RUNTIME_DIR`,
+ * Decides the path of the broker's socket, and who may own its folder. The broker and its clients use the first of
+ * these that applies: an explicit path, `TAY_SOCKET_PATH`, `REELHOST_HOME`, `/run/tay` if it exists, `XDG_RUNTIME_DIR`,
  * `TMPDIR` and `/tmp`. An invalid explicit path is an error, and never falls back to the next choice.
  *
- * In a shared folder, another user can create a folder with our folder's name first. The socket then falls back to the
- * home directory, and stays there as long as its file exists.
+ * In a shared folder such as `/tmp`, another user may have created our subfolder first. The socket then goes into
+ * `~/.tay`, which is preferred to `TMPDIR` and `/tmp` for as long as the socket file exists there.
  */
 import { accessSync, constants, lstatSync, realpathSync, type Stats, statSync } from 'node:fs';
 import { userInfo } from 'node:os';

@@ -1,4 +1,4 @@
-/** A task: the SHA-256 of a file. */
+/** Defines a task that computes the SHA-256 of a file. */
 import { createHash } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import { resolve } from 'node:path';

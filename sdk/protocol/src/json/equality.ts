@@ -4,8 +4,8 @@
  */
 
 /**
- * Matches a string or a number. Numbers become strings before parsing, so that they keep all their digits. An unclosed
- * string runs to the end of the text.
+ * Matches a JSON string or number, so that `tagged` can turn numbers into strings, which keep all their digits when
+ * parsed. An unclosed string matches to the end of the text.
  */
 const TOKEN = /"(?:[^"\\]|\\[\s\S])*(?:"|$)|-?\d[\d.eE+-]*/g;
 
@@ -15,14 +15,20 @@ function tagged(text: string): unknown {
   );
 }
 
-/** One spelling for each number: integers keep their digits, the others become the shortest text of their double. */
+/**
+ * Returns a number's canonical text. An integer keeps its digits. A float becomes `f` followed by the shortest text of
+ * its double, so that 1.0 equals 1.00 but not 1.
+ */
 function numberText(token: string): string {
   if (!/[.eE]/.test(token)) return token === '-0' ? '0' : token;
   const value = Number(token);
   return `f${Object.is(value, -0) ? '-0' : value}`;
 }
 
-/** Longer texts are equal only if they are identical, because parsing them would block the broker. */
+/**
+ * The longest text that `sameJson` parses. Longer texts count as equal only if they are identical, because parsing them
+ * would block the broker.
+ */
 const MAX_COMPARED = 262_144;
 
 /** Compares two valid JSON texts. */

@@ -1,9 +1,9 @@
 /**
- * Finds duplicate keys in all objects that are open during a walk over a text.
+ * Detects duplicate member names in JSON objects while the scanner reads a text.
  *
  * Names are compared by their hashes first, with a linear search in a small object and a hash table in a large one.
  * Each process seeds the hash randomly, so a peer cannot choose names that collide. A frame may have half a million
- * names, so a name becomes a string only if two hashes are equal.
+ * names, so a name is decoded into a string only if two hashes are equal.
  */
 
 /** An object with more names than this uses a hash table. */
@@ -25,7 +25,7 @@ export function hashed(hash: number, byte: number): number {
 /** Maps the letter of an escape such as `\n` to its character code. Any other escaped character stands for itself. */
 const ESCAPES: Readonly<Record<number, number>> = { 98: 8, 102: 12, 110: 10, 114: 13, 116: 9 };
 
-/** The hash of a name with valid escapes. It equals the hash of the same name without escapes. */
+/** Hashes a name that contains escapes, which must be valid. The result is the hash of the unescaped name. */
 export function hashOfEscaped(bytes: Uint8Array, start: number, end: number): number {
   let hash = EMPTY_NAME;
   for (let i = start; i < end; i += 1) {
@@ -105,8 +105,8 @@ export class JsonNames {
   }
 
   /**
-   * Adds the name between two quotes to the object at `depth`, whose first name is number `first`. Returns false if the
-   * object already has that name.
+   * Adds the name in the bytes from `start` to `end` to the object at `depth`. `first` is the stack index of that
+   * object's first name. Returns false if the object already has the name.
    */
   add(hash: number, start: number, end: number, first: number, depth: number): boolean {
     const { hashes, count } = this;
@@ -163,7 +163,7 @@ function slotOf(hash: number, slots: number): number {
   return Math.imul(hash, 0x9e3779b1) >>> (Math.clz32(slots) + 1);
 }
 
-/** The string between two quotes, escapes resolved. */
+/** Decodes the content of a JSON string, including its escapes. The range excludes the quotes. */
 export function decodeString(bytes: Uint8Array, start: number, end: number): string {
   const piece = Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('utf8');
   return piece.includes('\\') ? (JSON.parse(`"${piece}"`) as string) : piece;

@@ -57,19 +57,22 @@ export function raw(text: string): RawJson {
 /** The JSON value null as text. */
 export const RAW_NULL: RawJson = RawJson.trusted('null');
 
-/** What `stringify` accepts: JSON values in which any part may be raw, and absent members. */
+/** What `stringify` accepts: a JSON value that may contain {@link RawJson} or undefined at any depth. */
 export type Encodable = JsonValue | RawJson | undefined | readonly Encodable[] | { readonly [key: string]: Encodable };
 
 const PLAIN = /^[\w .:/+-]*$/;
 
 const HALF_PAIRS = /\p{Surrogate}/gu;
 
-/** A string as JSON text. U+FFFD replaces half a surrogate pair, because every peer would reject the whole message. */
+/**
+ * Returns a string as JSON text. An unpaired surrogate is replaced by U+FFFD, because every peer would reject a message
+ * that contains one.
+ */
 export function quote(text: string): string {
   return text.length < 200 && PLAIN.test(text) ? `"${text}"` : JSON.stringify(text.replace(HALF_PAIRS, '\ufffd'));
 }
 
-/** JSON text of a value whose parts may be raw; absent members are left out. */
+/** Returns a value as JSON text. It writes a {@link RawJson} unchanged, and omits members that are undefined. */
 export function stringify(value: Encodable): string {
   if (typeof value === 'string') return quote(value);
   if (value === null || typeof value !== 'object') return JSON.stringify(value ?? null);

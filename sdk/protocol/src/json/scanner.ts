@@ -69,7 +69,7 @@ class JsonScanner {
     return this.seen < 128;
   }
 
-  /** Skips blanks from `i` on. Returns the index of the next other byte. */
+  /** Returns the index of the first byte from `i` on that is not whitespace. */
   blank(i: number): number {
     const { bytes } = this;
     for (;;) {
@@ -79,7 +79,7 @@ class JsonScanner {
     }
   }
 
-  /** Whether only blanks follow from `i` on. */
+  /** Whether only whitespace follows from `i` on. */
   isEnd(i: number): boolean {
     return this.blank(i) === this.length;
   }

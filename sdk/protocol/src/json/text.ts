@@ -20,8 +20,8 @@ export function stringEnd(text: string, start: number, slashes = 0): number {
 }
 
 /**
- * The texts of some members of a JSON object, in the order of `names`. A key with escapes does not match. It takes one
- * pass and builds nothing for the other members.
+ * Returns the JSON text of each named member's value, in the order of `names`. `text` is a JSON object, in which a key
+ * with escapes never matches. This reads the text once and builds nothing for the other members.
  */
 export function memberTexts(text: string, names: readonly string[]): (string | undefined)[] {
   const keys = names.map((name) => `"${name}"`);
@@ -45,7 +45,10 @@ export function memberTexts(text: string, names: readonly string[]): (string | u
   return found;
 }
 
-/** Whether a JSON text has no more levels (a leaf counts as one) and no more entries than this. */
+/**
+ * Whether a JSON text has at most `maxLevels` levels of nesting and `maxEntries` entries. A leaf counts as a level. The
+ * number of entries is taken as the number of commas outside strings, plus one.
+ */
 export function isWithin(text: string, maxLevels: number, maxEntries: number = Number.POSITIVE_INFINITY): boolean {
   if (text.length <= maxLevels) return true;
   let depth = 0;

@@ -8,7 +8,10 @@
 
 import { type MalformedReason, protocolFault } from '../protocol-faults.js';
 
-/** The text is not JSON, or not JSON that every peer reads the same way. `at` counts bytes from its start. */
+/**
+ * Thrown for a text that is not JSON, or that peers could read in different ways, such as one with a duplicate key.
+ * `at` is the byte offset of the error in the text.
+ */
 export class MalformedJson extends Error {
   override readonly name = 'MalformedJson';
   constructor(
