@@ -12,7 +12,7 @@ export interface Capabilities {
 const REVISION_OF_5_1 = 107_500;
 const REVISION_OF_6_1 = 113_000;
 
-/** Whether a list of {@link Capabilities} has all these names. */
+/** Whether a list of {@link Capabilities} has all these names. An empty or absent list counts as having them. */
 export function offers(list: readonly string[] | undefined, ...names: string[]): boolean {
   return list === undefined || list.length === 0 || names.every((name) => list.includes(name));
 }

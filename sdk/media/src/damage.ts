@@ -1,4 +1,7 @@
-/** Finds damaged input by the phrases that ffmpeg's demuxers and decoders log, as its log has no levels by default. */
+/**
+ * Matches the phrases with which ffmpeg's demuxers and decoders report damaged input. Log levels cannot be used for
+ * this, because ffmpeg prints none by default.
+ */
 const DAMAGE =
   /: partial file|Invalid data found|Invalid NAL|[Pp]acket corrupt|corrupt (?:decoded|input)|rror while decoding|ended prematurely|Impossible to open|Could not open file ?:|Error during demuxing:/;
 

@@ -1,9 +1,9 @@
 /**
  * Picks the line of ffmpeg's log that says why it failed.
  *
- * The component that fails logs the cause. Then every layer above it logs a consequence, and the encoders print their
- * statistics. So the reason is the last complaint before the first consequence. A log without a consequence, such as
- * that of another program, yields its last meaningful line.
+ * The part of ffmpeg that fails logs the cause. Then every layer above it logs a consequence, such as `Error opening
+ * output`, and the encoders print their statistics. So the reason is the last line that reads like an error before the
+ * first consequence. A log without a consequence, such as that of another program, yields its last meaningful line.
  */
 
 const MAX_LOG_CHARACTERS = 65_536;
@@ -102,8 +102,8 @@ function pick(lines: readonly Line[]): string | undefined {
 }
 
 /**
- * Drops the messages after which ffmpeg kept working. The last progress line is ignored, because ffmpeg also prints one
- * as it exits.
+ * Drops progress lines, and the messages after which ffmpeg kept working: those before a finished phase or a progress
+ * line. The last progress line does not count as further work, because ffmpeg also prints one as it exits.
  */
 function recent(lines: readonly Line[]): readonly Line[] {
   const progress = lines.flatMap(({ text }, at) => (PROGRESS.test(text) ? [at] : []));

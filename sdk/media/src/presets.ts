@@ -48,7 +48,7 @@ export const PRESETS: readonly Preset[] = [
       codec: 'hevc',
       pixelFormat: 'yuv420p10le',
       toSdr: false,
-      // Deinterlace, because players do not do so for H.265. Making a frame from each field loses no motion.
+      // Deinterlace, because players do not deinterlace H.265. Make a frame from each field, so no motion is lost.
       deinterlace: 'fields',
       timing: 'exact',
       options: '-c:v libx265 -preset medium -crf 22'.split(' '),

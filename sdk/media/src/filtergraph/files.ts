@@ -5,11 +5,11 @@
 import { parseGraph } from './filtergraph.js';
 import type { Pair } from './token.js';
 
-/** How a filter option's value reaches the disk. */
+/** What the value of a filter option names, and whether the filter reads or writes it. */
 export type FileUse =
   /** An existing file that the filter reads as plain data (font, LUT, text). */
   | 'read'
-  /** An existing file that the filter opens as media, so it is checked for being a playlist. */
+  /** An existing file that the filter opens as media. The argv validator refuses a playlist here. */
   | 'read-media'
   /** An existing folder of the session. */
   | 'read-directory'
@@ -17,7 +17,7 @@ export type FileUse =
   | 'write'
   /** A file the filter writes; `-` is standard output. */
   | 'write-or-stdout'
-  /** An option that names no file, of a filter that is allowed for local jobs. */
+  /** Plain text that names no file, such as the `commands` of `sendcmd`. Only the rules for local jobs use this. */
   | 'text'
   /** The name of a demuxer. */
   | 'demuxer';

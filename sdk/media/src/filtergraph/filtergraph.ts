@@ -10,7 +10,7 @@ export type GraphFilter = {
   name: string;
   args: Pair[];
   hasArgs: boolean;
-  /** The argument string that the filter gets, after the first level of quoting. */
+  /** The argument string that the filter receives, with the graph's level of quotes and escapes removed. */
   argsText: string;
   /** Where the arguments begin in the graph. */
   argsStart: number;

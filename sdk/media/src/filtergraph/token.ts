@@ -1,6 +1,6 @@
 /**
- * Splits strings exactly as ffmpeg does (av_get_token, av_opt_get_key_value): the same quotes, escapes, blanks and
- * ends. It does not decide whether something is allowed.
+ * Splits strings into tokens exactly as ffmpeg does (av_get_token, av_opt_get_key_value), with the same quotes,
+ * escapes, whitespace and delimiters. It only parses, and does not decide which values a job may use.
  */
 
 const BLANKS = ' \n\t\r';
@@ -17,8 +17,8 @@ export function skipBlanks(cursor: Cursor): void {
 export type Token = { value: string; unterminated: boolean };
 
 /**
- * Reads a token as av_get_token does. It unescapes the text before the first unquoted character of `ends`, and drops
- * leading blanks and unprotected trailing blanks. A backslash at the very end of the text stands for itself.
+ * Reads a token as av_get_token does. It unescapes the text before the first unquoted character of `ends`, and trims
+ * whitespace that is neither quoted nor escaped. A backslash at the very end of the text stands for itself.
  */
 export function readToken(cursor: Cursor, ends: string): Token {
   const { text } = cursor;

@@ -74,8 +74,8 @@ export function planAudio(
 /** Returns why a copy of an audio track would play wrongly although the container can hold its codec, or undefined. */
 function copyProblem({ changesUpTo, hiddenSec = 0 }: Stream, container: Container): string | undefined {
   if (changesUpTo !== undefined) return 'its channels or sample rate change midway';
-  // Only MP4 has the edit lists that hide a trimmed start. Dropping the hidden packets would not help, because ffmpeg 9
-  // would still tell players to skip that much audio.
+  // Only MP4 has edit lists, so a copy in another container would play the audio that the input's edit list hides.
+  // Dropping the hidden packets would not help, because ffmpeg 9 would still tell players to skip that much audio.
   return container !== 'mp4' && hiddenSec > MAX_PRIMING_SEC ? 'a copy would bring back its trimmed start' : undefined;
 }
 
@@ -106,8 +106,8 @@ function aac(source: Stream, kbps: number, surround: boolean, capabilities: Capa
     c: 'aac',
     b: `${layout === '5.1' ? 2 * kbps : kbps}k`,
     filter: filters.join(','),
-    // Turn off noise substitution, because the substituted noise has higher peaks than the limited noise that it
-    // replaces.
+    // Turn off the AAC encoder's noise substitution after `LIMIT_PEAKS`, because the synthetic noise would have higher
+    // peaks than the limiter allows.
     ...(limits && { aac_pns: '0' }),
     ...(resamples && { ar: `${MAX_AAC_HZ}` }),
   };

@@ -31,8 +31,8 @@ const MATRICES: ReadonlyMap<string | undefined, string> = new Map([
 ]);
 const PRIMARIES = /^(?:bt709|bt470m|bt470bg|smpte170m|smpte240m|film|bt2020|smpte43[12])$/;
 /**
- * Matches the transfer characteristics that have the same name in ffprobe, `setparams` and `-color_trc`. Plans do not
- * set any other, which ffmpeg copies from the input.
+ * Matches the transfer characteristics that have the same name in ffprobe, `setparams` and `-color_trc`. A plan sets
+ * only these explicitly, and leaves it to ffmpeg to copy any other from the input.
  */
 const TRANSFERS = /^(?:bt709|smpte170m|smpte240m|linear|iec61966-2-[14]|bt2020-1[02]|smpte2084|arib-std-b67)$/;
 const RGB = /rgb|bgr|gbr|pal8|bayer|xyz/;
@@ -111,7 +111,8 @@ function invalidTags({ color_space, color_primaries, color_transfer }: Stream, i
 }
 
 /**
- * Returns the matrix that players assume for untagged video. If scaling changes their guess, the output needs a tag.
+ * Returns the colour matrix that players assume for untagged video of this size. If the output's size would make them
+ * assume another matrix than the input has, the output needs a tag.
  */
 function usualMatrix({ width = 0, height = 0 }: { width?: number; height?: number }): string {
   return width >= 1280 || height > 576 ? 'bt709' : 'smpte170m';

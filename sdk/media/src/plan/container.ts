@@ -30,8 +30,8 @@ export function containerOf(output: string): Container {
 }
 
 /**
- * Refuses an output whose extension cannot hold the preset's result.
- * @param audioCodecs those planned for an input, if it is known
+ * Refuses an output whose file extension names a container that cannot hold the preset's codecs.
+ * @param audioCodecs the codecs of the planned audio tracks, if the input is already known
  * @throws MediaError output_unsupported
  */
 export function checkExtension(preset: Preset, output: string, audioCodecs: readonly string[] = []): void {

@@ -7,14 +7,14 @@ import { type Container, converted, copied, type Track } from './step.js';
 
 const MATROSKA_SUBTITLES = /^(?:subrip|ass|ssa|webvtt|hdmv_pgs_subtitle|dvd_subtitle|dvb_subtitle)$/;
 export const TEXT_SUBTITLES = /^(?:subrip|ass|ssa|webvtt|mov_text|eia_608|text|microdvd|sami|subviewer)$/;
-/** Subtitles in MP4 that ffmpeg takes for data. */
+/** The codec tags of MP4 subtitles that ffmpeg reports as data streams. */
 const SUBTITLES_AS_DATA = /^(?:stpp|wvtt|dfxp)$/;
 const IMAGES: ReadonlyMap<string | undefined, { extension: string; type: string }> = new Map([
   ['mjpeg', { extension: 'jpg', type: 'image/jpeg' }],
   ['png', { extension: 'png', type: 'image/png' }],
 ]);
 
-/** The subtitles, cover art and attachments that can be mapped, in the order that muxers need. */
+/** Returns the subtitles, cover art and attachments to keep with `-map`, in the order that muxers need. */
 export function planExtras(streams: readonly Stream[], { keeps }: Preset, container: Container): Track[] {
   const subtitles = keeps.includes('subtitles') ? tracksOf(streams, 'subtitle') : [];
   const covers = keeps.includes('cover') && container === 'mp4' ? coversOf(streams) : [];

@@ -1,4 +1,7 @@
-/** Plans frame timing. A container's rate can be a mere time base: browser recordings claim 1000 frames a second. */
+/**
+ * Plans frame timing. The frame rate that a container states is not trusted, because it can be just the resolution of
+ * the timestamps: browser recordings state 1000 frames a second.
+ */
 import { type Capabilities, frameSyncOption } from '../capabilities.js';
 import type { Probe } from '../probe/result.js';
 import { numberOf, type Stream } from '../probe/streams.js';
@@ -6,8 +9,8 @@ import type { Step } from './step.js';
 
 /**
  * How the output is timed. `exact` keeps every timestamp, and `constant` converts to a constant rate. `playable` keeps
- * the timestamps unless the nominal rate is absurd, because the encoder would derive a level from that rate that
- * devices refuse.
+ * the timestamps too, but converts to a constant rate if the stated rate is not credible. From such a rate, the encoder
+ * would derive a codec level that playback devices refuse.
  */
 export type Timing = 'exact' | 'constant' | 'playable';
 
@@ -27,7 +30,10 @@ const USUAL_RATES: readonly number[] = [24, 25, 30, 50, 60];
 const MAX_UNPROVEN_FPS = 61;
 /** The tolerated variation between frame gaps. Matroska and FLV round timestamps to milliseconds. */
 export const JITTER_SEC = 0.0021;
-/** The maximum number of frames that B-frames can reorder. Frames may be missing this close to the end of a sample. */
+/**
+ * The maximum number of frames that B-frames can reorder. Packets are sampled in decoding order, so a sample that is
+ * sorted by display time may have gaps among this many frames at its end.
+ */
 export const MAX_REORDERED = 16;
 
 /** Returns a stream's frame rate, after comparing the rate that the container states with the sampled timestamps. */
@@ -81,13 +87,15 @@ export function planTiming(
       notices: [{ code: 'frame_rate', message }],
     };
   }
-  // Set a fine time base where needed, because the default of one frame drops frames that come closer together.
+  // Set a fine time base for a variable rate or `exact` timing. The default time base is one frame's duration, so
+  // ffmpeg would drop frames that are closer together than that.
   return { options: [sync, 'vfr', ...(isVariable || timing === 'exact' ? ['-enc_time_base:v', '1/90000'] : [])] };
 }
 
 /**
- * Chooses the rounding of the `fps` filter. Frames that lie midway between two grid positions must all move the same
- * way, or jitter would drop some and repeat others.
+ * Returns the `round` option of the `fps` filter for a video that starts `lateFrames` frames into its file. If its
+ * timestamps lie about midway between the output's frame times, all must be rounded in the same direction. Otherwise
+ * jitter would drop some frames and repeat others.
  */
 function roundingFor(lateFrames: number): string {
   const phase = lateFrames - Math.floor(lateFrames);

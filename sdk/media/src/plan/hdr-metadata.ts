@@ -1,4 +1,4 @@
-/** Decides what becomes of the metadata beside the frames: light levels, Dolby Vision and HDR10+. */
+/** Plans what to keep of the HDR metadata in a video's side data: light levels, Dolby Vision and HDR10+. */
 import { type Capabilities, offers } from '../capabilities.js';
 import { MediaError } from '../media-error.js';
 import { hasCaptions, type Probe, sideDataOf } from '../probe/result.js';
@@ -60,7 +60,7 @@ export function x265LightLevels(probe: Probe, stream: Stream): string[] {
   const light = sideDataOf(probe, stream, 'Content light level');
   const params: string[] = [];
   if (display !== undefined) {
-    // H.265 counts chromaticity in 0.00002 and luminance in 0.0001 cd/m².
+    // H.265 stores chromaticity in units of 0.00002, and luminance in units of 0.0001 cd/m².
     const pair = (unit: number, ...keys: string[]): string =>
       `(${keys.map((key) => Math.round(numberOf(display[key]) * unit))})`;
     const xy = (name: string): string => pair(50_000, `${name}_x`, `${name}_y`);

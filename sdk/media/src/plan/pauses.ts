@@ -38,14 +38,15 @@ export function planPauses(probe: Probe, stream: Stream, container: Container, c
   const holds = STORES_DURATIONS.test(demuxerOf(probe)) && isPause(heldSec) && heldSec <= MAX_HOLD_SEC;
   const plan: PausePlan = { before: [], after: [], options: [] };
   if (holds && offers(capabilities.filters, 'tpad')) {
-    // Repeat the last frame, because encoders lose its duration. The repeats may start only where that frame ends, so
-    // add more than enough and trim the excess.
+    // Repeat the last frame, because encoders lose its duration. `tpad` might not begin the repeats until that frame
+    // has ended, so request more than enough of them, and trim the video at the input's end.
     plan.before.push(
       `tpad=stop_mode=clone:stop_duration=${endSec.toFixed(3)}`,
       `trim=end=${(endSec + frameSec / 2).toFixed(3)}`,
     );
   } else if (isIndexed && last.some((frame) => isPause(frame.atSec + frame.forSec - atSec))) {
-    // Trim the end, because newer releases trust the packet durations and would repeat an earlier pause there.
+    // The packet durations give a frame near the end the length of an earlier pause. Newer ffmpeg releases trust them
+    // and would show that pause again, so trim the video at the input's end.
     plan.after.push(`trim=end=${endSec.toFixed(3)}`);
     // `setts` can set durations only since the release that added `-fps_mode`.
     if (frameSyncOption(capabilities) === '-fps_mode')

@@ -1,4 +1,7 @@
-/** Plans the frame size: portrait or landscape, never enlarged, and even on both sides, as 4:2:0 requires. */
+/**
+ * Plans the frame size. A preset's limits apply to portrait and landscape video alike, and video is never enlarged. The
+ * width and height are even, as 4:2:0 requires.
+ */
 import type { Notice } from '../notice.js';
 import { demuxerOf, type Probe, sideDataOf } from '../probe/result.js';
 import { numberOf, type Stream } from '../probe/streams.js';
@@ -9,8 +12,8 @@ export interface Size extends Step {
   readonly width: number;
   readonly height: number;
   /**
-   * The options of the `scale` filter. They are expressions, as releases differ in the rotation and cropping they
-   * apply.
+   * The options of the `scale` filter. They are expressions of the input's size instead of numbers, because ffmpeg
+   * releases differ in how they rotate and crop the input.
    */
   readonly scale: readonly string[];
 }

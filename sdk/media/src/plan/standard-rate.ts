@@ -17,13 +17,13 @@ const STANDARD_RATES: readonly string[] = [
  */
 const MAX_DEVIATION = 0.005;
 /**
- * The relative distance within which a constant frame rate is rounded to a standard rate. It is small, because ffprobe
- * does not guess such a rate, although the file may state it rounded, as 23.98.
+ * The relative distance within which a constant frame rate is rounded to a standard rate. It is small, because such a
+ * rate is not ffprobe's guess. It only has to cover a file that states its rate rounded, such as 23.98.
  */
 const MAX_ROUNDING = 0.0005;
 /** Two rates count as equal up to this relative difference, as Matroska's rounded 19001/317 and 60000/1001 do. */
 const SAME_RATE = 1e-5;
-/** This share of the sampled frames must follow each other evenly to prove a rate. */
+/** The share of the sampled frame gaps that must be equal, within `JITTER_SEC`, for the sample to prove a rate. */
 const MIN_EVEN_SHARE = 0.8;
 /** The precision of the times that ffprobe prints, which it rounds to microseconds. */
 const PRINTED_SEC = 2e-6;
@@ -45,8 +45,8 @@ export function standardRateOf(probe: Probe, stream: Stream, isInterlaced: boole
 }
 
 /**
- * Returns the standard rates that fit the regular frame gaps. One irregular gap, as between joined clips, can double
- * ffprobe's guess.
+ * Returns the standard rates that match the gaps between the sampled frames. It leaves out irregular gaps, because a
+ * single one, as between joined clips, can make ffprobe guess twice the real rate.
  */
 function provenRates(gaps: readonly number[], averageFps: number): string[] {
   const median = [...gaps].sort((a, b) => a - b)[gaps.length >> 1] ?? 0;

@@ -1,5 +1,6 @@
 /**
- * Lists what spatial, 3D and 360° video loses. ffmpeg encodes only the base layer, and not all releases keep the tags.
+ * Returns notices about what spatial, 3D and 360° video loses in an encode. ffmpeg encodes only the base layer, and not
+ * all its releases keep the 3D and 360° tags.
  */
 import type { Notice } from '../notice.js';
 import { type Probe, sideDataOf } from '../probe/result.js';

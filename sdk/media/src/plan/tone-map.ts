@@ -1,10 +1,13 @@
 /**
- * Converts HDR and wide-gamut RGB to BT.709. HDR is first compressed by one gain per pixel, taken from its largest channel.
- * A curve for each channel would make the larger channels converge, and turn orange yellow.
+ * Converts HDR and wide-gamut RGB to BT.709. HDR is first compressed by multiplying all channels of a pixel by the same
+ * gain, which depends on its largest channel. Compressing each channel separately would bring the larger channels
+ * closer together, and turn orange into yellow.
  *
- * `zscale` is missing from common builds, `tonemap` needs floats that older releases cannot make without it, and the tone
- * mapping of `scale` (ffmpeg 8) washes colours out. These filters are in every build, so every runner gives the same
- * colours. They form a simple chain, as chunks require, so the gain travels in the alpha channel.
+ * It uses only `TONE_MAP_FILTERS`, which are in every ffmpeg build, so every runner gives the same colours. By
+ * contrast, `zscale` is missing from common builds, `tonemap` needs float pixels that older releases cannot make
+ * without `zscale`, and the tone mapping of `scale` (ffmpeg 8) washes colours out.
+ *
+ * The gain is stored in the alpha channel, because a chunked encode allows no branches in its filtergraph.
  */
 
 /** The filters that {@link toBt709} needs. */
@@ -26,9 +29,9 @@ const KNEE = 0.6;
 const levelOf = (nits: number): number => (nits / WHITE_NITS) ** (1 / GAMMA);
 const MAX_LEVEL = levelOf(MAX_NITS).toFixed(4);
 /**
- * The share of the gamut conversion matrix in the blend with the identity matrix that {@link largestChannel} applies.
- * That function works on gamma-encoded levels, whereas the conversion matrix is meant for linear light. With this
- * share, its error stays within about 6 % for all colours of BT.709.
+ * The weight of the gamut conversion matrix in {@link largestChannel}; the identity matrix has the remaining weight.
+ * The conversion matrix is meant for linear light, but that function applies it to gamma-encoded levels. This blend
+ * keeps the resulting error within about 6 % for all colours of BT.709.
  */
 const MATRIX_SHARE = 0.7;
 

@@ -1,6 +1,6 @@
 /**
- * Plans the video filters: fields, size, colour, pixel aspect. The plan names no file and no encoder, and no filter
- * adapts colours to the content, so it can be applied to each part of a video.
+ * Plans the video filters for interlacing, size, colour and pixel aspect ratio. The plan names no file and no encoder,
+ * and no filter adapts colours to the content, so it can be applied separately to each section of a video.
  */
 import { type Capabilities, offers } from '../capabilities.js';
 import { MediaError } from '../media-error.js';

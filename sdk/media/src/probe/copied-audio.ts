@@ -1,4 +1,7 @@
-/** Finds what a copy of an audio track would get wrong. This can read the whole file, so other presets skip it. */
+/**
+ * Finds the audio tracks that would play wrongly if they were copied without re-encoding. This can read the whole file,
+ * so it is done only for presets that copy audio.
+ */
 import { fileArgument } from '../file-argument.js';
 import { PRESETS } from '../presets.js';
 import { type Ffprobe, packetsOf } from './probe.js';
@@ -11,7 +14,10 @@ interface Programs {
   ffmpeg(argv: string[]): Promise<string>;
 }
 
-/** Filters that log one frame of each audio format, because ffmpeg rebuilds its filters when the format changes. */
+/**
+ * Filters that log the first audio frame. ffmpeg rebuilds its filters whenever the audio format changes, so they log
+ * the first frame after each change too.
+ */
 const SHOW_FORMATS = "aselect='eq(n,0)',ashowinfo";
 const FORMAT = /\bfmt:\w{1,8} channels:(\d{1,2}) chlayout:.{1,200}? rate:(\d{1,6}) /g;
 

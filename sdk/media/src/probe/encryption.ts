@@ -16,8 +16,8 @@ export function refuseEncrypted({ label, streams, packets, lastPackets = [], isA
     streams.some(
       ({ codec_tag_string = '', tags }) => ENCRYPTED_TAG.test(codec_tag_string) || tagOf(tags, 'enc_key_id'),
     ) ||
-    // Check the last packets too, because streaming services leave the first seconds unencrypted. Key ids in the header
-    // count only if the last packets are unknown.
+    // Check the last packets too, because streaming services leave the first seconds unencrypted. Only if those packets
+    // are unknown, fall back on the encryption side data of the streams, such as the header's key ids.
     hasEncryptionData([...packets, ...lastPackets]) ||
     (lastPackets.length === 0 && hasEncryptionData(streams));
   if (isEncrypted) throw encrypted(label);

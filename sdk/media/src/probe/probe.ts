@@ -70,8 +70,8 @@ async function withVideo(file: string, ffprobe: Ffprobe, probe: Probe, video: St
 }
 
 /**
- * Adds the time of each track's last packet to the probe result. It is needed for files that can be shorter than their
- * stated duration without being damaged.
+ * Adds the time of each track's last packet to the probe result, if the format has no duration in its header or the
+ * frame rate is variable. Such a file can be shorter than its reported duration without being damaged.
  */
 async function withLastTimes(file: string, ffprobe: Ffprobe, probe: Probe): Promise<Probe> {
   const { format, streams } = probe;

@@ -50,9 +50,13 @@ export const systemClock: TransferClock = {
 export type Attempt<T> = (number: number) => Promise<T>;
 
 /**
- * Repeats `attempt` as the retry policy allows. The count of tries starts over when `reached` reports progress. Tries
- * are not counted while the store is full, or during a network outage; both have time limits instead. If the store
- * answers that it is unavailable, the retries go on until both a separate count and a separate time limit are used up.
+ * Calls `attempt` until it succeeds or the retry policy gives up. The limit depends on the failure:
+ * - If the store is full, it retries for up to `MAX_SPACE_WAIT_MS`, however many tries that takes.
+ * - During a network outage, it retries until an {@link OutageBudget} has run out of time.
+ * - If the store answers that it is unavailable, it retries until both `MAX_TRIES` and such a budget are used up.
+ * - After other transient errors, it gives up at `MAX_TRIES`.
+ *
+ * The counts and budgets start over whenever `reached`, the byte offset that the transfer has reached, grows.
  * @throws TransferError of the last try.
  */
 export async function withTries<T>(
@@ -106,8 +110,9 @@ function afterTries(error: TransferError, tries: number): TransferError {
 }
 
 /**
- * Waits for the answer to a request. Rejects as soon as no answer can come any more, so a store that breaks HTTP cannot
- * hold a transfer. Rejects on `signal` too: Node reports no error for a request that has no connection yet.
+ * Waits for the response to a request. Rejects as soon as none can arrive any more, so that a store that violates HTTP
+ * cannot make a transfer hang. It also watches `signal` itself, because Node reports no error when a request is aborted
+ * before it has a connection.
  */
 export function answerTo(sent: ClientRequest, signal: AbortSignal): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
@@ -173,9 +178,9 @@ export async function refusal(url: URL, response: IncomingMessage, clock: Transf
 }
 
 /**
- * Returns the `Retry-After` of a response, in ms. A value that is too long to wait for is ignored if the status means
- * "unavailable" and is not 503. Such a status comes from a proxy, and Cloudflare asks for 120 s however soon the store
- * is back.
+ * Returns the `Retry-After` of a response, in ms. It ignores a value above `MAX_RETRY_AFTER_MS`, which would fail the
+ * transfer, if the status comes from a proxy (502, 504, or 520 to 530). Cloudflare asks for 120 s even if the store is
+ * back much sooner.
  */
 function requestedPause({ statusCode = 0, headers }: IncomingMessage, clock: TransferClock): number | undefined {
   const requestedMs = parseRetryAfter(headers['retry-after'], clock.now());
@@ -183,7 +188,10 @@ function requestedPause({ statusCode = 0, headers }: IncomingMessage, clock: Tra
   return isFromProxy && (requestedMs ?? 0) > MAX_RETRY_AFTER_MS ? undefined : requestedMs;
 }
 
-/** Reads the beginning of a response body that is not the object. If there is more, the connection is closed. */
+/**
+ * Reads a response body that holds a message from the store, such as an error text, rather than a file's content. If
+ * the body exceeds `REMARK_BYTES` or takes longer than `REMARK_MS`, returns its start and closes the connection.
+ */
 export async function remark(response: IncomingMessage): Promise<string> {
   const chunks: Buffer[] = [];
   let length = 0;

@@ -7,7 +7,10 @@ import { MessageChannel, parentPort } from 'node:worker_threads';
 import type { HashAnswer, HashOrder } from './content-hash.js';
 
 const hashes = new Map<string, Hash>();
-/** Memory that is transferred to a closed port is freed at once. The garbage collector would wait for 64 MiB of it. */
+/**
+ * A port that frees hashed buffers: memory that is transferred to a closed port is freed at once. The garbage collector
+ * would free those buffers only after 64 MiB had piled up.
+ */
 const { port1: closedPort } = new MessageChannel();
 closedPort.close();
 

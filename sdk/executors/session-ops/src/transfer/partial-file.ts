@@ -1,4 +1,7 @@
-/** Writes the file of a download. It takes the bodies of several responses in turn, and hashes them as one. */
+/**
+ * Writes a download to its file and hashes it. A resumed download appends the bodies of several responses to the same
+ * file and the same hash.
+ */
 import type { IncomingMessage } from 'node:http';
 import { Transform, type TransformCallback, Writable } from 'node:stream';
 import { finished, pipeline } from 'node:stream/promises';
@@ -7,9 +10,9 @@ import { type ContentHash, createContentHash } from './content-hash.js';
 
 /** How many bytes may be buffered for the disk. They are written in one call. */
 const BATCH_BYTES = 1 << 20;
-/** Pieces below this size are copied into a common buffer. */
+/** Pieces of a response body below this size are merged into one buffer before they are written. */
 const SMALL_BYTES = 4096;
-/** How many small pieces are copied before other work gets a turn. */
+/** How many small pieces are merged before the download yields to the event loop. */
 const SMALL_PER_TURN = 4096;
 /** How many written batches may wait for the hash. */
 const MAX_UNHASHED = 4;
@@ -57,7 +60,7 @@ export class PartialFile {
     return this.#hash.digest();
   }
 
-  /** Gives the file its name. */
+  /** Renames the complete file from its temporary name to its final one. */
   keep(): Promise<void> {
     return this.file.finish();
   }
@@ -71,8 +74,8 @@ export class PartialFile {
 }
 
 /**
- * Copies small pieces together. A store may send each byte as a chunk of its own, and each chunk would take a hundred
- * bytes of memory while it waits for the disk.
+ * Merges small pieces of a response body into larger buffers. A store may send each byte as an HTTP chunk of its own,
+ * and each such piece would take a hundred bytes of memory until it is written.
  */
 class Joined extends Transform {
   #memory = Buffer.alloc(0);
@@ -134,7 +137,8 @@ class HashedFile extends Writable {
   async #take(pieces: Buffer[]): Promise<void> {
     const from = this.bytes;
     for (const piece of pieces) this.bytes += piece.length;
-    // The free space is read while the disk writes. A transfer exceeds its limit by one batch at most.
+    // Write the batch while `onBytes` checks the size limits and the free disk space. As the write does not wait for
+    // that check, a download can exceed a limit by one batch at most.
     await Promise.all([this.onBytes(this.bytes), this.#store(pieces, from)]);
     const hashed = this.hash.update(pieces);
     hashed.catch(() => undefined);

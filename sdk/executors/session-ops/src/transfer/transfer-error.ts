@@ -50,7 +50,10 @@ export function redactUrl(url: URL): string {
 const OF_THE_HOST = new Set(['EACCES', 'EPERM', 'EROFS', 'EIO', 'EMFILE', 'ENFILE']);
 const LOCAL = new Set([...OF_THE_HOST, 'ENOENT', 'ELOOP', 'EISDIR', 'ENOTDIR', 'EEXIST', 'ENAMETOOLONG']);
 
-/** Turns an error of the disk or the network into a TransferError. Only connection errors are marked for a retry. */
+/**
+ * Turns an error of the disk or the network into a TransferError. It sets `again`, which lets the executor retry, only
+ * for a connection error other than a rejected certificate.
+ */
 export function asTransferError(error: unknown, url: URL): TransferError {
   if (error instanceof TransferError) return error;
   // Keep a TaskError from the session's files as the cause. The op reports that cause, because it is more precise.

@@ -28,7 +28,7 @@ import {
 import { TransferError } from './transfer-error.js';
 import { openTunnel } from './tunnel.js';
 
-/** The connections of one executor. `close()` closes the idle ones. */
+/** The connections of one executor to object stores. `close()` closes all of them, including those in use. */
 export interface Transport {
   /**
    * Starts a request. The caller sends the body and reads the answer. Redirects are never followed.
@@ -42,19 +42,19 @@ export interface Transport {
   close(): void;
 }
 
-/** A connection that moves no byte for so long is closed. */
+/** A request fails if its connection sends and receives nothing for this long. */
 export const IDLE_TIMEOUT_MS = 120_000;
 const MAX_IDLE_SOCKETS = 8;
 /**
- * After a read that took longer than this to parse, other work gets a turn. Otherwise Node would do up to 32 reads in a
- * row.
+ * If parsing one read from a socket takes longer than this, the connection yields to the event loop. Node would
+ * otherwise do up to 32 reads in a row, and delay all other work.
  */
 const MAX_TURN_MS = 2;
-/** All connections read into this memory. The HTTP parser copies what it keeps. */
+/** The read buffer of all connections. They can share it, because the HTTP parser copies the bytes that it keeps. */
 const received = Buffer.allocUnsafeSlow(2 << 20);
 /**
- * The small read buffer, which is used except while a body with a Content-Length arrives. Large reads save a quarter of
- * the CPU time, but a large read full of tiny chunks takes seconds to parse.
+ * The smaller read buffer, which a connection uses by default. It uses all of `received` only for a body with a
+ * Content-Length. Large reads save a quarter of the CPU time, but one full of tiny HTTP chunks takes seconds to parse.
  */
 const receivedWithCare = received.subarray(0, 64 << 10);
 /** Connections that are receiving a body of declared length, which has no chunks. */
@@ -88,8 +88,8 @@ export function createTransport(options: TransportOptions = {}): Transport {
     keepAliveMsecs: 10_000,
     maxFreeSockets: MAX_IDLE_SOCKETS,
     scheduling: 'lifo' as const,
-    // Cache no TLS sessions. The store chooses the bytes of a session ticket, and if its name later led to another
-    // service, the handshake would send them there.
+    // Cache no TLS sessions, because the store chooses the bytes of a session ticket. If its host name later resolved
+    // to another service, the handshake would send those bytes to that service.
     maxCachedSessions: 0,
   };
   const plain = new PlainAgent(keep);
@@ -180,7 +180,7 @@ class TlsAgent extends https.Agent {
   }
 }
 
-/** Connects through a proxy. Node keeps these connections like any others. */
+/** An agent that connects through a proxy's tunnel. Node keeps its connections alive and reuses them as usual. */
 class TunnelAgent extends TlsAgent {
   constructor(
     private readonly proxy: URL,
@@ -202,8 +202,8 @@ class TunnelAgent extends TlsAgent {
 type Created = (error: Error | null, stream: Duplex) => void;
 
 /**
- * Reads into shared memory, and gives other work a turn after a read that was slow to parse, such as one full of tiny
- * chunks.
+ * Opens a connection with `connect`, and makes it read into the shared buffer `received`. After a read that was slow to
+ * parse, such as one full of tiny HTTP chunks, the connection yields to the event loop.
  */
 function readFairly(
   connect: (options: { onread: OnReadOpts }) => Duplex | null | undefined,
@@ -228,13 +228,13 @@ function readFairly(
     });
     return false;
   };
-  // Node calls `buffer` for the first time before `connect` returns.
+  // `buffer` uses `opened` instead of `connection`, because Node first calls it before `connect` has returned.
   let opened: Socket | undefined;
   const buffer = (): Buffer => (opened && bringsWholeBody.has(opened) ? received : receivedWithCare);
   const connection = connect({ onread: { buffer, callback } }) as Socket;
   opened = connection;
   const resume = connection.resume.bind(connection);
-  // Node's HTTP client resumes the connection at once, so defer that until other work has had its turn.
+  // Defer `resume` while the connection yields to the event loop, because Node's HTTP client would resume it at once.
   connection.resume = () => {
     isWanted = isResting;
     return isResting ? connection : resume();

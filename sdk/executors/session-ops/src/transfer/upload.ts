@@ -15,7 +15,7 @@ import { answerTo, refusal, remark, systemClock, type TransferClock, withTries }
 import { asTransferError, TransferError } from './transfer-error.js';
 import { parseObjectUrl, type Transport } from './transport.js';
 
-/** How long to wait for an answer that explains a broken request. */
+/** How long to wait, after sending the body has failed, for a response in which the store may say why. */
 const EXPLAIN_MS = 1_000;
 
 export interface UploadRequest {
@@ -32,7 +32,10 @@ export interface UploadRequest {
   clock?: TransferClock;
 }
 
-/** @throws TransferError: `too_large` before the first byte is sent. */
+/**
+ * Uploads a file, with retries.
+ * @throws TransferError. A file larger than `maxBytes` fails with `too_large` before any byte is sent.
+ */
 export async function upload(transport: Transport, request: UploadRequest): Promise<TransferResult> {
   const url = parseObjectUrl(request.url);
   const clock = request.clock ?? systemClock;
