@@ -70,8 +70,8 @@ export async function openToolchain(request: ToolchainRequest): Promise<Toolchai
 export function sandboxReasons({ programs, unusableSandboxes, wrapperObstacle }: Toolchain): string[] {
   const reasons = unusableSandboxes.map(({ mechanism, reason }) => `${mechanism}: ${reason}`);
   if (wrapperObstacle === undefined) return reasons;
-  // Report only the wrapper if a sandbox got as far as starting the wrapper script. That sandbox works, and its error
-  // "No such file" refers to the script's shell.
+  // If a sandbox's error names ffmpeg's path, report only the wrapper. That sandbox works, and its misleading error "No
+  // such file" means that the wrapper script's shell is missing inside it.
   const isOnlyCause = reasons.some((reason) => reason.includes(programs.ffmpeg));
   return isOnlyCause ? [wrapperObstacle] : [wrapperObstacle, ...reasons];
 }
@@ -82,7 +82,7 @@ export function sandboxFix(toolchain: Toolchain): string {
   return toolchain.wrapperObstacle === undefined ? sandboxAdvice() : WRAPPER_ADVICE;
 }
 
-/** Whether a self-test timed out, in which case another start may find a better sandbox on the unchanged host. */
+/** Whether a sandbox's self-test timed out. If the host was only busy, a later search may find a better sandbox. */
 export function hasSelfTestTimedOut({ unusableSandboxes }: Toolchain): boolean {
   return unusableSandboxes.some(({ reason }) => reason === TIMED_OUT);
 }

@@ -1,6 +1,6 @@
 /**
- * Asks the broker whether an exclusive job runs. The executor's own checks are not jobs, so the broker cannot hold them
- * back during a benchmark.
+ * Asks the broker whether an exclusive job runs, so that the executor can skip its periodic toolchain check during a
+ * benchmark. The broker cannot delay that check itself, because the check is not a job.
  */
 import { BrokerClient, type ResourcesView } from '@reelhost/sdk';
 

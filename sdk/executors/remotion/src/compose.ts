@@ -1,6 +1,7 @@
 /**
- * Assembles the executor from its ops and a container sandbox. Without a usable engine it stays connected, and its
- * attributes say why it offers nothing. Workspace sessions are routed by the attribute `container`.
+ * Assembles the executor from its ops and a container sandbox. Without a usable container engine the executor stays
+ * connected to the broker, and its attributes say why it offers nothing. The bridge offers workspace sessions only
+ * while the attribute `container` is `docker` or `podman`.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
@@ -114,8 +115,9 @@ export function composeExecutor(openBoxes: OpenBoxes): SessionExecutor<Workspace
 }
 
 /**
- * Returns a workspace for the op `close`, which only clears it. `close` replies in time even if the engine is
- * unavailable. The workspace is then removed later, once its session's folder is gone.
+ * Returns a stub workspace for the op `close`, which calls only `clear`. That method waits at most `withinMs`, so the
+ * op replies even if the container engine is unavailable. The workspace is then removed later, once its session's
+ * folder is gone.
  */
 export function closing(open: () => Promise<Workspace>, withinMs = CLOSE_MS): Workspace {
   const clear = async (): Promise<void> => {

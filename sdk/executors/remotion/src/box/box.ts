@@ -19,13 +19,13 @@ export type { Command };
  */
 export type BoxSession = LabelledSession & { readonly spec?: unknown };
 
-/** The result of the probe, with the field names of the task's attributes. */
+/** The result of probing the container engine. The executor announces these fields as its task's attributes. */
 export type Containment =
   | {
       readonly container: 'docker' | 'podman';
       readonly containerMode: 'rootful' | 'rootless' | 'vm';
       readonly runtimeImageDigest: string;
-      /** A drawback of the image that the owner has accepted. */
+      /** A warning that the image lacks packages and fonts for ReelBolt. Set if `--allow-own-image` accepts that. */
       readonly containerCaveat?: string;
     }
   /** The executor offers no workspaces. `containerReason` says why, and what to do. */
@@ -46,8 +46,8 @@ export interface BoxOptions extends Quota, ConfiguredLimits {
    */
   readonly guardsCommands?: true;
   /**
-   * Whether the broker has an open workspace session. If that is unknown, a session counts as open while this host has
-   * any workspace.
+   * Whether the broker has an open workspace session, or undefined if that is unknown. The sandbox then assumes that
+   * one is open if this host has any workspace.
    */
   hasOpenSession?(): Promise<boolean | undefined>;
   /** Waits between two checks of the engine, and rejects when `signal` aborts. Default: a timer. */
@@ -69,8 +69,8 @@ export interface Boxes {
    * Opens a session's workspace, which is created on first use. If an earlier executor left one, this takes it over
    * with its files.
    *
-   * When the session's `dir` is gone, the workspace's containers and volume are removed. That is the only sign that a
-   * cancelled session has ended.
+   * The workspace's containers and volume are removed once the session's `dir` is gone, because nothing else tells the
+   * executor that a cancelled session has ended.
    */
   open(session: BoxSession, signal: AbortSignal): Promise<Workspace>;
   /** Stops monitoring the engine. The workspaces of open sessions stay for the next executor. */

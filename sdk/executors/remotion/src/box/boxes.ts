@@ -66,7 +66,10 @@ class EngineBoxes implements Boxes {
     return workspace(box);
   }
 
-  /** Opens a session's volume container. Only ops that need it call this, so `close` never waits for one to start. */
+  /**
+   * Opens a session's volume container. This is deferred until an op needs the container, so that the op `close` never
+   * waits for one to start.
+   */
   async #volumeContainer(session: BoxSession, box: WorkspaceBox, signal: AbortSignal): Promise<VolumeContainer> {
     const proven = await this.#proof.when(signal);
     this.#folders.add(session.dir);
@@ -118,7 +121,7 @@ class EngineBoxes implements Boxes {
     let count = 0;
     for (const id of await commandsOf(engine, session, signal)) {
       const container = engine.docker.getContainer(id);
-      // The command may have ended in the meantime.
+      // Ignore errors, because the command may have ended in the meantime.
       const top = await engine.call((abortSignal) => container.top({ abortSignal }), { signal }).catch(() => undefined);
       count += top?.Processes.length ?? 0;
     }

@@ -21,14 +21,15 @@ import type { Proven } from './proof.js';
 import { runInside } from './run-inside.js';
 import type { VolumeContainer } from './volume-container.js';
 
-/** How long after its time limit a command's container expires. */
+/** Added to a command's time limit to get its container's expiry time, after which other hosts may remove it. */
 const SPARE_SEC = 60;
 /** How long cleanup may delay the error of a stopped command. The next command finishes the cleanup. */
 const TIDY_MS = 1_000;
 /** The timeout for counting deleted files. It is short because the disk is not watched meanwhile. */
 const DELETED_FILES_MS = 3_000;
 /**
- * The size of /dev/shm with ReelBolt's image. It has Remotion's own browser, which passes frames through shared memory.
+ * The size of /dev/shm if a command runs in ReelBolt's image. That image has Remotion's own browser, which passes
+ * frames through shared memory.
  */
 const REELBOLT_SHM_BYTES = 1024 ** 3;
 /**
@@ -47,7 +48,8 @@ export async function runCommand(
   { link, volume }: VolumeContainer,
   command: Command,
 ): Promise<CommandEnd> {
-  // This request fails if the workspace is lost. The command would otherwise run on a new, empty volume.
+  // Measure the workspace first. This also throws if the workspace is lost, which keeps the command from running on a
+  // new, empty volume.
   const before = await link.ask('room', {}, command.signal);
   const { containerRestarts } = link;
   const early = breachOf(before);
@@ -146,8 +148,8 @@ function containerOptions({ markerPaths, quota }: Proven, session: BoxSession): 
     mountAt,
     variables: [NO_NPM_UPDATE, ...(hasSpace ? [`NODE_COMPILE_CACHE=${mountAt}/${COMPILE_CACHE.folder}`] : [])],
     temporaryFolder: `${mountAt}/${TEMPORARY_FOLDER}`,
-    // Limit the size of each file. The kernel enforces this also in /tmp, and while the executor cannot stop the
-    // command.
+    // Limit the size of each file. Unlike the quota, this limit is enforced by the kernel, so it also applies in /tmp
+    // and while the executor cannot stop the command.
     maxFileBytes: Math.max(quota.workspaceBytes, TMP_BYTES),
     ...(isTheirImage && { shmBytes: REELBOLT_SHM_BYTES }),
   };

@@ -1,11 +1,11 @@
 /**
- * Watches how much a command writes. Walking the workspace is slow, whereas reading the disk's free space is fast. The
- * walk therefore runs when the disk has lost more space than the quota has left, and also periodically, because other
- * programs may free space meanwhile.
+ * Watches how much a command writes. Measuring the workspace needs a slow walk of all its files, so the watch polls the
+ * disk's free space, which is fast. It walks when free space has dropped by more than the remaining quota. It also
+ * walks periodically, because other programs may free space and so hide that drop.
  *
- * Lost space that the walk cannot explain was used by another program, or by files that the command has deleted but
- * keeps open. Space that a project hides on purpose, as in deleted files that are only mapped, counts only against the
- * reserve.
+ * If free space drops by more than the workspace grows, the cause is another program, or files that the command has
+ * deleted but keeps open. Such files count towards the quota. Files that a project hides on purpose, such as deleted
+ * files that are only memory-mapped, do not: only the disk's reserve of free space limits them.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Disk, Usage } from './agent/protocol.js';
@@ -14,8 +14,8 @@ import type { Disk, Usage } from './agent/protocol.js';
 const POLL_MS = 100;
 const WALK_MS = 2_000;
 /**
- * The smallest unexplained loss of space that justifies counting deleted files, which starts a process in the
- * container.
+ * Deleted files are counted only if free space has dropped by this much more than the workspace has grown, because
+ * counting them starts a process in the container.
  */
 const UNEXPLAINED_BYTES = 256 * 1024 ** 2;
 

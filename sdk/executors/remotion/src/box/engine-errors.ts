@@ -2,7 +2,10 @@
 import { refused, statusOf } from '@reelhost/containers/engine';
 import { TaskError } from '@reelhost/sdk';
 
-/** Engines have no status code for a full disk. The last phrase is that of Podman's SQLite database. */
+/**
+ * Matches the messages for a full disk, for which container engines have no status code. The last phrase comes from
+ * Podman's SQLite database.
+ */
 const NO_SPACE = /no space left on device|disk quota exceeded|database or disk is full/i;
 
 /** @throws TaskError `disk_full` or `container_unavailable` for a reply of the engine, and any other error unchanged */

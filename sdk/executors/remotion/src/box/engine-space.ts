@@ -1,6 +1,6 @@
 /**
- * Decides whether the engine's disk is too full to offer workspaces. It never withdraws the offer while a session is
- * open, because that session can still publish and delete its files.
+ * Decides whether the container engine's disk is too full to offer workspaces. It never withdraws the offer while a
+ * session is open, because that session can still publish and delete its files.
  */
 import { diskSpace } from '@reelhost/daemon/internal';
 

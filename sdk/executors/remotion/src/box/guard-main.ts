@@ -1,6 +1,6 @@
 /**
- * Removes the containers of the executor's commands from a guard process, once the executor has ended for any reason.
- * It loads no client library, because the guard stays in memory for the executor's whole life.
+ * Runs in a guard process, and removes the containers of the executor's commands once the executor has ended for any
+ * reason. It loads no Docker client library, because the guard stays in memory for the executor's whole life.
  */
 import { request } from 'node:http';
 

@@ -222,7 +222,7 @@ export class Proof {
       if (problem !== undefined) throw new Error(problem);
     } catch (error) {
       events.destroy();
-      // A full disk fails the probe with errors that do not say what to do.
+      // Report a full disk in place of the probe's own error, which would not say what to do about it.
       return (await space.shortage()) ?? (error as Error).message;
     }
     const { container, containerMode } = found;

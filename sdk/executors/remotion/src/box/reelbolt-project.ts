@@ -1,7 +1,7 @@
 /**
- * Turns a copy of our template into the project that ReelBolt's agents expect. They write `src/root.tsx`, never change the
- * entry point, import files with their extension, and look in `package.json` for the packages that they may use. This
- * happens per session, so that images of earlier releases need no rebuild.
+ * Turns a copy of our template into the project that ReelBolt's AI agents expect. Those agents write `src/root.tsx`,
+ * never change the entry point, import files with their extension, and look in `package.json` for the packages that
+ * they may use. Each session converts its own copy, so that images of earlier releases need no rebuild.
  */
 import { readWhole, writeWhole } from '@reelhost/session-ops/internal';
 import { MAX_INLINE_BYTES } from '@reelhost/session-ops/ops/op';

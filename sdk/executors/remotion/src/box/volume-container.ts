@@ -1,7 +1,9 @@
 /**
- * Creates and removes a session's workspace in the engine: a volume on its disk, and a volume container that keeps it
- * mounted and runs the agent. A marker file in the session's folder names that container. It shows later executors that
- * a workspace existed, so a lost one is never replaced by an empty one.
+ * Creates and removes a session's workspace in the container engine. A workspace consists of a volume, and a "volume
+ * container" that keeps the volume mounted and runs the agent (agent/agent.ts).
+ *
+ * A marker file in the session's folder names that container. It shows later executors that a workspace existed, so
+ * they never replace a lost workspace with an empty one.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -21,16 +23,17 @@ import { runInside } from './run-inside.js';
 
 const MARKER_FILE = 'workspace';
 /**
- * The longest life of a session, after which its volume container exits by itself. One render alone may take six hours.
+ * The longest life of a session, after which its volume container exits by itself. It is this long because a single
+ * render may take six hours.
  */
 const MAX_LIFE_SEC = 24 * 3_600;
 /** The volume container's memory. The agent needs little, and the rest is page cache for what it writes. */
 const AGENT_BYTES = 512 * 1024 ** 2;
 const AGENT_PROCESSES = 64;
 /**
- * A script that makes a new volume writable for the sandbox's user. Docker gives a new volume to root, and root, as the
- * owner, needs no capability to change its mode. The host's users still cannot reach the volume, because they cannot
- * enter the engine's folders above it. Podman gives the volume to the sandbox's user from the start.
+ * A script that makes a new volume writable for the sandbox's user. Under Docker, root owns a new volume, so the script
+ * runs as root and needs no capability to change the mode. The host's users still cannot reach the volume, because they
+ * cannot enter the engine's folders above it. Under Podman, the sandbox's user already owns it.
  */
 const OPEN_VOLUME = `if (fs.statSync('${WORKSPACE}').uid === 0) fs.chmodSync('${WORKSPACE}', 0o1777)`;
 
@@ -72,7 +75,7 @@ export async function openVolumeContainer(
   return container;
 }
 
-/** Removes the containers of a session, and its volume unless a `kind` is named. */
+/** Removes a session's containers and its volume. If `kind` is given, removes only the containers of that kind. */
 export async function removeAll(
   { engine, removals }: { readonly engine: Engine; readonly removals: Removals },
   folder: string,

@@ -1,6 +1,6 @@
 /**
- * Chooses a command's memory and process limits. ReelBolt's engine plans its renders for the limits of ReelBolt's own
- * desktop runner, so the defaults of a paired host allow for those.
+ * Chooses a command's memory and process limits. A host that is paired with ReelBolt has higher defaults, because
+ * ReelBolt's engine plans its renders for the limits of ReelBolt's own desktop runner.
  */
 import type { Pairing } from './image-layout.js';
 
@@ -23,8 +23,8 @@ const PAIRED_MEMORY_SHARE = 0.8;
 const PROCESSES_PER_CPU = 64;
 
 /**
- * Returns a command's limits. `machine` describes the container engine's machine, and its memory is 0 if unknown. A
- * command sees all of its CPUs.
+ * Returns a command's limits. `machine` is the machine on which the container engine runs, and a command sees all of
+ * that machine's CPUs. `machine.memoryBytes` is 0 if unknown.
  */
 export function commandLimits(
   configured: ConfiguredLimits,

@@ -1,7 +1,7 @@
 /**
  * Decides whether a command's container runs in the same systemd slice as the owner's programs, where its low CPU
- * weight makes it yield to them. Since runc 1.3.2, and in newer versions of crun, the same `CpuShares` gives a
- * container a higher weight on cgroup v2.
+ * weight makes it yield to them. It yields less with runc 1.3.2 or later and with newer versions of crun, because they
+ * convert the same `CpuShares` to a higher weight on cgroup v2.
  */
 
 export type CpuPriority = 'low' | 'lowest';

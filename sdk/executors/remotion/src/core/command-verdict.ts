@@ -1,7 +1,7 @@
 /**
  * Decides whether a command failed for lack of memory, disk space or shared memory. The kernel reports a lack of
- * memory. A program that hit a full disk may have deleted its files, so its output counts as evidence too. A project
- * that prints false errors only misleads itself.
+ * memory. For the other two, the command's output is searched as well, because a program that hit a full disk may have
+ * deleted its files before it exited. A project can fake that output, but this only changes its own error.
  */
 
 /** What is known of a command that ended by itself. */
@@ -59,8 +59,8 @@ export function commandProblem(facts: CommandFacts): CommandProblem | undefined 
 const CARRIED = 300;
 const MAX_READ = 64 * 1024 ** 2;
 /**
- * These patterns match errors only in the form that Node and other programs print. A compiler quotes source lines,
- * which may name the same errors, and the op must then return the compiler's output.
+ * These patterns match only complete error messages, as Node and other programs print them. A looser match could hit a
+ * source line that a compiler quotes, and the op would then report a full disk instead of the compiler's output.
  */
 const NO_SPACE =
   /ENOSPC: no space left on device, \w|: no space left on device(?: \([^\n)]{1,20}\))?\s*$|\bkind: StorageFull\b/im;

@@ -1,11 +1,11 @@
 /**
- * Detects the dialect of a session from the template that it names. Engine clients differ in a few details of the
- * workspace ops.
+ * Detects a session's dialect, which is the variant of the workspace ops that its engine client expects. The name of
+ * the session's template identifies the client.
  *
- * - `reelbolt`: ReelBolt's engine. It expects its own file names, and spellings that its runner accepts.
- * - `released`: `@reelhost/engine`. Up to 0.2.0 it passes the entry kind `directory` and the error code `invalid_path`
- *   on to its callers unchanged.
- * - `plain`: anybody else.
+ * - `reelbolt`: ReelBolt's engine. It expects its own project layout, and sends arguments that need `respelled`.
+ * - `released`: `@reelhost/engine`. It gets the entry kind `directory` for `dir`, and the error code `invalid_path` for
+ *   `not_found`, because versions up to 0.2.0 pass both on to their callers unchanged.
+ * - `plain`: any other client.
  */
 export type Dialect = 'reelbolt' | 'released' | 'plain';
 

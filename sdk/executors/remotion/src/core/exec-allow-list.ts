@@ -1,5 +1,6 @@
 /**
- * Decides from the text alone which commands a workspace session may run (Remotion workspace ops, exec allowlist).
+ * Decides from a command's text alone whether a workspace session may run it. The rules are in the section "Remotion
+ * workspace ops, exec allowlist" of ReelBolt's runner protocol.
  *
  * The check rejects mistakes and tricks early. It provides no isolation, because `npm run build` runs a script that the
  * project wrote. The container is the security boundary.
@@ -67,8 +68,8 @@ function checkLayoutCheck(args: readonly string[]): Allowed | Refusal {
 }
 
 /**
- * Builds a render command that prints progress, because a silent render would look stalled. The `--log` flag also
- * overrides the project's configuration.
+ * Builds a render command that prints progress, because a silent render would look stalled. It drops the flags that
+ * silence Remotion, and always passes `--log`, which overrides the log level in the project's configuration.
  */
 function renderWithProgress(read: readonly Argument[]): Allowed {
   const isQuiet = ({ flag, value }: Argument): boolean =>

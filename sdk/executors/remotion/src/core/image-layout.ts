@@ -18,11 +18,11 @@ export const REELBOLT_LAYOUT: ImageLayout = {
 };
 /** Where ReelBolt's commands and scripts expect the workspace. */
 export const REELBOLT_WORKSPACE = '/workspace';
-/** The only script that `node` may run. Only ReelBolt's image has it. */
+/** The only script that the op `exec` may run with `node`. Only ReelBolt's image has it. */
 export const LAYOUT_CHECK = `${REELBOLT_LAYOUT.template}/reelbolt/check-layout.mjs`;
 export const REELBOLT_IMAGE = 'ghcr.io/reelbolt/reelbolt-sandbox-runtime';
 
-/** The paths that tell images apart. */
+/** The paths that the probe looks for in an image, to detect its layout and whether it has `LAYOUT_CHECK`. */
 export const MARKER_PATHS: readonly string[] = [OWN_LAYOUT.template, REELBOLT_LAYOUT.packages, LAYOUT_CHECK];
 
 /** The marker paths that an image has. */

@@ -1,6 +1,7 @@
 /**
- * Reads the arguments of Remotion and of npm scripts. Any flag passes, because the container is the boundary and a project
- * can set the same options in its configuration. Only a path outside the workspace is refused, as the protocol demands.
+ * Parses the arguments of Remotion and of npm scripts. Any flag is allowed, because the container is the security
+ * boundary and a project can set the same options in its configuration. A path outside the workspace is refused, as the
+ * protocol demands.
  */
 import { workspacePathProblem } from '@reelhost/sdk/workspace-path';
 import { REELBOLT_WORKSPACE } from './image-layout.js';
@@ -20,17 +21,21 @@ export interface Argument {
   /** The flag's name without dashes. Undefined for a positional argument. */
   readonly flag: string | undefined;
   readonly value: string | undefined;
-  /** The arguments that are passed to the program. */
+  /** The one or two strings that this argument adds to the program's command line. */
   readonly texts: readonly string[];
 }
 
 /**
- * A flag that ReelBolt's engine sends with every render. Remotion has no such option, and finds its browser without it.
+ * A flag that is dropped from the arguments. ReelBolt's engine sends it with every render, but Remotion has no such
+ * option and finds its browser without it.
  */
 const IGNORED_FLAG = 'chromium-executable';
 /** The flags whose values are never paths. */
 const TEXT_FLAGS: ReadonlySet<string> = new Set(['metadata', 'user-agent', 'public-path']);
-/** The flags that take no value. All others are assumed to take one, which matters only to the op `render`. */
+/**
+ * The flags that take no value. Any other flag is assumed to take the next word as its value. A wrong guess matters
+ * only to the op `render`, which refuses extra positional arguments.
+ */
 const SWITCHES: ReadonlySet<string> = new Set(['quiet', 'q', 'muted', 'overwrite', 'sequence']);
 const JSON_TEXT = /^\s*['"]?[{[]/;
 /** Matches a path that is absolute, starts at a home folder or a drive, is a URL, or contains `..`. */

@@ -1,8 +1,9 @@
 /**
- * Reads and writes the files of one workspace. This agent runs in the volume container, where the project cannot reach
- * it. The host sends its source on each start, so both have the same version. Its argument is the quota.
+ * The agent is the program that reads and writes one workspace's files for the executor. It runs in the container that
+ * keeps the workspace's volume mounted, where the untrusted project cannot reach it. The executor sends the agent's
+ * source on each start, so both have the same version. The agent's only argument is the quota, as JSON.
  *
- * It follows no link that the project made (folders.ts), and opens only regular files, without blocking.
+ * The agent follows no link that the project made (folders.ts), and opens only regular files, without blocking.
  */
 import {
   type BigIntStats,
@@ -76,8 +77,8 @@ function lookIn(folder: number, name: string): Look {
 }
 
 /**
- * Returns the kind and size to list for a link. A link to a package is listed as its target but is not entered, because
- * packages have more entries than a listing may hold.
+ * Returns the kind and size that a listing shows for a symbolic link. A link to one of the image's packages is shown as
+ * its target. The listing leaves out the package's contents, because they would exceed its limit on entries.
  */
 function lookThrough(path: string): Pick<Look, 'bytes'> & { readonly kind: string } {
   try {

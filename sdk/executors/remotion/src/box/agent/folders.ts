@@ -38,7 +38,7 @@ export function opened<T>(path: string | Buffer, flags: number, work: (descripto
   }
 }
 
-/** Calls `work` with the open folder `names`. With `make`, missing folders are made. */
+/** Calls `work` with a descriptor of the folder at the path `names`. If `make` is true, creates missing folders. */
 export function inFolder<T>(names: Names, make: boolean, work: (folder: number) => T): T {
   let folder = openSync(ROOT, FOLDER);
   try {

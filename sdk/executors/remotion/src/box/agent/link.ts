@@ -1,7 +1,7 @@
 /**
- * Connects the host to a workspace's agent. It starts the agent in the volume container on demand, and again after the
- * engine or the agent was unavailable. It also restarts a stopped volume container, because an engine restart stops
- * them all. Every request may be sent twice (see protocol.ts).
+ * Connects the executor to a workspace's agent (agent.ts). It starts the agent in the volume container on demand, and
+ * again after the container engine or the agent was unavailable. It also restarts a stopped volume container, because a
+ * restart of the engine stops all containers. Any request may be sent again after a failure (see protocol.ts).
  */
 import type { Duplex } from 'node:stream';
 import { type Engine, EngineAway, statusOf } from '@reelhost/containers/engine';
@@ -108,8 +108,8 @@ export class AgentLink {
 
   async #open(onEnd: () => void): Promise<Connection> {
     const stream = await this.#start().catch(async (error: unknown) => {
-      // Treat any error response as a possibly stopped or missing container, because engines word those errors
-      // differently.
+      // After any error response, check whether the container is stopped or missing. The message cannot tell us,
+      // because container engines word those errors differently.
       if (statusOf(error) === undefined) throw error;
       await this.#restartContainer();
       return this.#start();
@@ -138,7 +138,8 @@ export class AgentLink {
     try {
       const { State, Config } = await container.inspect();
       if (State.Running) return;
-      // Nothing flushes the volume, so a power failure may have truncated files that an op has reported as written.
+      // Treat the workspace as lost after a reboot. Nothing flushes the volume, so a power failure may have truncated
+      // files that an op has reported as written.
       if (isFromEarlierBoot({ Labels: Config.Labels, State: State.Status })) throw lost('the host has rebooted');
       this.#containerRestarts += 1;
       await container.start();

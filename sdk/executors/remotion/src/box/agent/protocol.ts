@@ -23,7 +23,10 @@ export interface Look {
 /** `TMPDIR` of commands, in the root of the workspace so that it counts towards the quota. It is never listed. */
 export const TEMPORARY_FOLDER = '.reelhost-tmp';
 
-/** The error code of every request except `fill`, if the agent has started on an empty volume. */
+/**
+ * The error code that means that the workspace's volume is empty, so its files are lost. `fill` never fails with it,
+ * because that request populates a new volume.
+ */
 export const FILES_GONE = 'files_gone';
 
 /** The limits of one workspace. */

@@ -1,7 +1,7 @@
 /**
- * Counts what a workspace holds, and keeps the agent's own writes within the quota. No engine limits a volume on disk
- * without root, so the quota relies on this count alone. A file counts by its blocks, and only once for all its hard
- * links.
+ * Measures a workspace's disk use, and keeps the agent's own writes within the quota. Without root, no container engine
+ * can limit the size of a volume on disk, so the quota relies on this measurement alone. A file's size is that of its
+ * allocated blocks, and is counted once however many hard links it has.
  */
 import {
   chmodSync,
@@ -33,7 +33,7 @@ const BLOCK_BYTES = 4_096;
  * writing too much.
  */
 const TRIM_SLACK_BYTES = 64 * 1024;
-/** The tolerance for change times, because the kernel's clock for files is coarse. */
+/** `trim` includes files changed up to this long before `sinceMs`, because the kernel's file times are coarse. */
 const TICK_MS = 10;
 
 /** Tracks how much of its quota one workspace has left. */
@@ -77,7 +77,10 @@ export class Ledger {
     this.#free = { bytes: this.#free.bytes - bytes, files: this.#free.files - files };
   }
 
-  /** Truncates what a command wrote beyond the quota or into the reserve. Older files stay whole. */
+  /**
+   * Truncates the files changed since `sinceMs`, largest first, to free the space that exceeds the quota or comes out
+   * of the disk's reserve.
+   */
   trim(sinceMs: number): void {
     const seen = new Set<number>();
     const changed: { ino: number; bytes: number }[] = [];
@@ -136,7 +139,7 @@ function walk(visit: (stats: Stats, path: Buffer) => boolean, from: Buffer = Buf
   try {
     return withRights(from, 0o500, walkFolder);
   } catch (error) {
-    // A running command has meanwhile removed or replaced the folder, or made it unreadable.
+    // Skip a folder that a running command has meanwhile removed, replaced or made unreadable.
     if (['ENOENT', 'ENOTDIR', 'ELOOP', 'EACCES'].includes(codeOf(error))) return true;
     // Running out of descriptors means that the tree is too deep.
     if (codeOf(error) === 'EMFILE') return false;
@@ -144,7 +147,10 @@ function walk(visit: (stats: Stats, path: Buffer) => boolean, from: Buffer = Buf
   }
 }
 
-/** Calls `work` with an open entry, and temporarily grants its owner any missing `rights`. @throws ELOOP for a link */
+/**
+ * Calls `work` with a descriptor of `path`, and adds any missing mode bits in `rights` until `work` returns.
+ * @throws ELOOP for a link
+ */
 function withRights<T>(path: Buffer, rights: number, work: (descriptor: number) => T): T {
   const descriptor = openSync(path, O_PATH | constants.O_NOFOLLOW);
   const own = `/proc/self/fd/${descriptor}`;

@@ -10,7 +10,7 @@ import { builtFile } from '@reelhost/session-ops/built-file';
 import { type KeptSource, keepSource } from '@reelhost/session-ops/internal';
 
 const { resolve } = createRequire(import.meta.url);
-/** Without a handler, Node opens its debugger on this signal. */
+/** Code that makes a script ignore SIGUSR1, on which Node would otherwise open its debugger. */
 const NO_DEBUGGER = "process.on('SIGUSR1', () => {});";
 const SCRIPTS: Record<'agent' | 'deleted-files', KeptSource> = {
   agent: keepSource(() => inlined(fileURLToPath(builtFile('./agent.js', import.meta.url)))),

@@ -10,8 +10,8 @@ import type { Names } from './protocol.js';
 
 const PACKAGES = 'node_modules';
 /**
- * The folders in `node_modules` that Remotion writes to. `DOWNLOADS` holds the browser, so the workspace gets a link to
- * each of its entries.
+ * The folders in `node_modules` that Remotion writes to, so they cannot be links into the read-only image. `CACHE` is
+ * left out. `DOWNLOADS` holds the browser, so it becomes a real folder with a link to each of the image's entries.
  */
 const CACHE = '.cache';
 const DOWNLOADS = '.remotion';
@@ -48,8 +48,9 @@ function linkEach(from: string, to: string): void {
 }
 
 /**
- * Returns the real path in the image if `names` leads through a link to the package of the same name. Any other link is
- * the project's, and gives undefined. The image is read-only, so the path cannot change afterwards.
+ * Resolves a workspace path in `node_modules` to its real path in the image, which is read-only and so cannot change.
+ * Returns undefined unless the path goes through a link that points to the image's package of the same name, because
+ * any other link was made by the project.
  * @throws ENOENT when the package has no such entry
  */
 export function packagePath(names: Names): string | undefined {
