@@ -37,8 +37,8 @@ export function connectToBroker(named: string): Socket {
 }
 
 /**
- * Returns `path`, unless it is an executor's socket that a logout has removed. It then returns the path with the same
- * name in `/tmp/tay-<uid>`, if the broker listens there too.
+ * Returns the broker's persistent socket of the same name in `/tmp/tay-<uid>`, if `path` is an executor's socket that a
+ * logout has removed. Returns `path` otherwise, and also if there is no such persistent socket.
  */
 function lastingPath(path: string): string {
   if (!EXECUTOR_SOCKET.test(path) || existsSync(path)) return path;
@@ -49,8 +49,8 @@ function lastingPath(path: string): string {
 
 /**
  * Returns the path of the owner's socket if `path` is a shared socket and this user is the owner, because the broker
- * recognises its owner there. It checks the shared socket first, because the broker creates the owner's socket before
- * the shared one.
+ * recognises its owner there. Otherwise it returns `path`. It checks `path` first so that it cannot miss the owner's
+ * socket of a starting broker, which creates that socket before the shared one.
  */
 function ownersPath(path: string): string {
   if ((lstatSync(path).mode & 0o022) === 0) return path;

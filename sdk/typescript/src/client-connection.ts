@@ -64,8 +64,8 @@ export interface RequestOptions extends RequestKind {
 }
 
 /**
- * A request that awaits its reply. Its timeout runs while it waits for the broker or a connection, but not while it
- * waits for other requests.
+ * A request that awaits its reply. Its timeout runs while it waits for the reply or for a connection, but not while it
+ * is held back because too many other requests are unanswered.
  */
 interface Waiting extends Outgoing {
   readonly type: string;
@@ -164,7 +164,7 @@ export class ClientConnection implements LinkOwner {
     return this.#requests.canLongPoll;
   }
 
-  /** @throws BrokerError `not_supported` when the present broker does not speak the extension */
+  /** @throws BrokerError `not_supported` if the connected broker does not speak the `reelhost.1` extension */
   requireExtension(what: string): void {
     if (!this.isUp || this.terms.extension) return;
     throw new BrokerError('not_supported', `the broker does not speak ${EXTENSION}, which is needed for ${what}`);
@@ -218,8 +218,8 @@ export class ClientConnection implements LinkOwner {
 
   up(): void {
     const { extension, maxOutstandingRequests: limit } = this.terms;
-    // Limit only the long polls on a `reelhost.1` connection, because the broker answers all other requests without
-    // delay. Keep one of the broker's outstanding requests free for those others.
+    // On a `reelhost.1` connection, limit only the long polls, because the broker answers all other requests at once.
+    // Allow one long poll fewer than the broker's limit of unanswered requests, so that it still accepts the others.
     const window =
       extension && limit > 1 ? { all: Number.POSITIVE_INFINITY, longPoll: limit - 1 } : { all: limit, longPoll: limit };
     this.#perform(this.#requests.linkUp(window));

@@ -21,7 +21,10 @@ export interface JobTerms extends JobLabels {
 
 /** A job to enqueue. */
 export interface EnqueueRequest extends JobTerms {
-  /** Ids of jobs that must succeed first. If one fails, this job ends as `dependency_failed`. Its handler gets their results. */
+  /**
+   * The ids of the jobs that must succeed first. This job's handler receives their results. If one of them fails, this
+   * job ends as `dependency_failed`.
+   */
   readonly after?: readonly string[] | undefined;
   /**
    * Lets a cleanup job run after a failure. With `always` it runs once all jobs of `after` have ended. With `failure`
@@ -30,8 +33,9 @@ export interface EnqueueRequest extends JobTerms {
    */
   readonly runIf?: 'success' | 'failure' | 'always' | undefined;
   /**
-   * Makes the job a step of this running job; a handler passes its `job.jobId`. When the parent runs again, `enqueue`
-   * returns the job that has already succeeded under the same `step`. Needs a broker from 0.5.0 on.
+   * The id of a running job, of which the new job becomes a step. A handler passes its `job.jobId`. When the parent
+   * runs again, `enqueue` returns the job that has already succeeded under the same `step`. Needs a broker from 0.5.0
+   * on.
    */
   readonly parent?: string | undefined;
   /** The step's name. One attempt of `parent` can use a name once. */
@@ -42,16 +46,16 @@ export interface EnqueueRequest extends JobTerms {
    */
   readonly fingerprint?: string | undefined;
   readonly task: string;
-  /** An object, or its JSON text. The text arrives byte for byte. */
+  /** The job's arguments, as an object or as JSON text. JSON text reaches the executor byte for byte. */
   readonly args: JsonInput | RawJson;
   /** The session the job belongs to. */
   readonly sessionId?: string | undefined;
-  /** 32 lower-case hex digits; not together with `submissionId`. */
+  /** The job's id, as 32 lower-case hex digits. It cannot be combined with `submissionId`. */
   readonly id?: string | undefined;
   /** A name from which the job id is derived. */
   readonly submissionId?: string | undefined;
   readonly delayMs?: number | undefined;
-  /** UTC milliseconds; not together with `delayMs`. */
+  /** The earliest time at which the job runs, in UTC milliseconds. It cannot be combined with `delayMs`. */
   readonly runAt?: number | undefined;
   /** How often the job runs again after a failure. Default: `retries` of its `[[task]]`, or else 0. */
   readonly retries?: number | undefined;
@@ -59,7 +63,8 @@ export interface EnqueueRequest extends JobTerms {
   readonly timeoutMs?: number | undefined;
   readonly queue?: string | undefined;
   /**
-   * The broker replaces strings `reelhost-secret:<name>` in the arguments when the job starts. It never stores secrets.
+   * Secret values by name. When the job starts, the broker replaces each string `reelhost-secret:<name>` in `args` with
+   * its secret. It keeps secrets only in memory.
    */
   readonly secrets?: Readonly<Record<string, string>> | undefined;
 }
@@ -76,7 +81,7 @@ export interface ScheduleRequest extends JobTerms {
   readonly overlap?: 'allow' | 'skip' | 'queue' | undefined;
   readonly catchUp?: 'latest' | 'all' | undefined;
   readonly delayMs?: number | undefined;
-  /** UTC milliseconds; not together with `delayMs`. */
+  /** The time of the first firing, in UTC milliseconds. It cannot be combined with `delayMs`. */
   readonly startAt?: number | undefined;
   /**
    * Keeps the time of the next firing, if this schedule replaces one with the same interval or cron times. A broker

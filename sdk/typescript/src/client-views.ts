@@ -83,7 +83,7 @@ export interface ScheduleInfo {
 export type JobOutcome =
   | {
       readonly state: 'completed';
-      /** The result as JavaScript sees it. */
+      /** The result, parsed from `resultJson`. */
       readonly result: JsonValue;
       /** The result exactly as the executor sent it. */
       readonly resultJson: string;

@@ -61,13 +61,14 @@ export interface ClientOptions {
    */
   readonly withinJob?: string | undefined;
   /**
-   * The job `withinJob` waits only for a limited time, so its wait never counts as endless. A broker before 0.7.0
-   * ignores this option.
+   * Declares that the job `withinJob` waits only for a limited time, so that the broker never reports its wait in
+   * `waiting.endless`. A broker before 0.7.0 ignores this option.
    */
   readonly timedWait?: boolean | undefined;
   /**
-   * A watched job does not start during a pause or a stop merely because the job `withinJob` waits for it. A broker
-   * before 0.8.0 ignores this option.
+   * If true, a pause or a stop holds the watched jobs back, although the job `withinJob` waits for them. The exception
+   * is `stop --drain`, which still starts those that `withinJob` has submitted itself. A broker before 0.8.0 ignores
+   * this option.
    */
   readonly passiveWait?: boolean | undefined;
   /**
@@ -76,8 +77,8 @@ export interface ClientOptions {
    */
   readonly fromJob?: string | undefined;
   /**
-   * The pid of the client's parent process, if that is a shell within the job `withinJob`. A broker before 0.8.0
-   * ignores this option.
+   * The pid of the client's parent process, if that is a shell within the job `withinJob`. The broker uses it to
+   * recognise a step that a script runs as a background server. A broker before 0.8.0 ignores this option.
    */
   readonly shellPid?: number | undefined;
   /**
@@ -104,7 +105,10 @@ export interface InspectQuery {
   readonly tasks?: readonly string[] | undefined;
   /** Leaves out steps and other parts of jobs. A broker before 0.5.0 lists all. */
   readonly topLevel?: boolean | undefined;
-  /** The jobs that `with_steps` checks for steps. A broker before 0.7.0 refuses that request. */
+  /**
+   * For `inspect('with_steps')`, which returns those of these jobs that have recorded steps. A broker before 0.7.0
+   * refuses that request.
+   */
   readonly jobIds?: readonly string[] | undefined;
 }
 
@@ -123,7 +127,7 @@ export interface RetryReply {
   readonly revived: readonly string[];
 }
 
-/** Resources for a client's own work. A connection has one hold. */
+/** A request to hold resources for work that is not a job. A connection can have only one hold. */
 export interface HoldRequest {
   /** A random id that stays the same for the whole life of the client. */
   readonly id: string;
@@ -137,8 +141,9 @@ export interface HoldRequest {
   /** If the resources are not granted, later jobs queue behind this client for as long as it repeats the request. */
   readonly waits?: boolean;
   /**
-   * A number for each piece of work that waits, oldest first. Each keeps its own queue position while it is listed, and
-   * the reply is about the first. Brokers before 0.5.0 ignore this field, so set `waits` too.
+   * The client's own waiting requests for the resources, as distinct positive integers, oldest first. Each number keeps
+   * its position in the broker's queue for as long as `hold` calls list it. The reply's `state` applies to the first
+   * number. Brokers before 0.5.0 ignore this field, so set `waits` too.
    */
   readonly waiters?: readonly number[];
 }
@@ -242,7 +247,8 @@ export class BrokerClient implements ConnectionOwner {
     watched.enqueuing += 1;
     try {
       const fields = enqueueFields(request, made, this.terms.extension);
-      // Tay's specification leaves open how a broker derives the id of a submission.
+      // Accept another job id in the reply for a step, which may be replayed. Also accept one from a plain Tay broker
+      // for a `submissionId`, because Tay's specification leaves open how the job id is derived from it.
       const acceptsOtherJob = request.parent !== undefined || (made === undefined && !this.terms.extension);
       const requestOptions = { repeatable: true, jobId, acceptsOtherJob, onReply };
       const reply = await this.#connection.request('enqueue', fields, requestOptions);
@@ -284,9 +290,10 @@ export class BrokerClient implements ConnectionOwner {
    * Cancels a job.
    * - With `waitMs`, the reply waits for the executor to end the job.
    * - With `ifWaiting`, a broker from 0.3.0 on refuses to cancel a running job.
-   * - `undelivered` reports that this client cannot pass on the output of a step of the job `withinJob`. A broker from
-   *   0.7.0 on then does not let that job's attempt succeed. If the step never became a job, `step` gives its name. The
-   *   attempt can then still succeed by requesting that step again.
+   * - `undelivered` reports that `jobId` is a step whose output this client cannot pass on to the job `withinJob`. A
+   *   broker from 0.7.0 on then does not let the current attempt of `withinJob` succeed.
+   * - `step` names such a step if it could not be enqueued, and so has no job. The attempt can then still succeed if it
+   *   enqueues that step later.
    * @throws BrokerError `cancel_rejected` …
    */
   async cancel(
@@ -351,9 +358,10 @@ export class BrokerClient implements ConnectionOwner {
   }
 
   /**
-   * For supervisors: reports the jobs that end from `since` on, in UTC ms. After a reconnect, call it again.
-   * @param missedSince also reports the jobs that the journal shows as ended since this time. A broker before 0.5.0
-   * ignores it
+   * For supervisors: notifies `listener` of the jobs that end from `since` on, in UTC ms. Call it again after a
+   * reconnect.
+   * @param missedSince also reports the jobs that the journal shows as ended since this time, whereas `since` covers
+   * only those in the broker's memory. A broker before 0.5.0 ignores it
    * @throws BrokerError `unknown_message` from a broker before 0.4.0
    */
   async watchEnds(since: number, listener: (ended: EndedJobs) => void, missedSince?: number): Promise<void> {
@@ -367,8 +375,8 @@ export class BrokerClient implements ConnectionOwner {
   }
 
   /**
-   * For supervisors: reports how an executor ended. Resolves with the number of jobs that it was running, and the
-   * number that it had finished.
+   * For supervisors: notifies the broker that an executor's process has exited, and why. Resolves with the number of
+   * jobs that the executor was running, and the number that it had finished since its previous exit.
    */
   async executorExited(
     name: string,
@@ -423,7 +431,7 @@ export class BrokerClient implements ConnectionOwner {
     return { session: readSession(reply), stopped: reply.value('stopped') === true };
   }
 
-  /** The connected executors, now and after every change. A slow reader skips to the latest. */
+  /** Yields the list of connected executors, now and after every change. A slow reader gets only the latest list. */
   watchRegistry(): AsyncIterable<RuntimeInfo[]> {
     return this.#registry.begin();
   }
@@ -447,7 +455,7 @@ export class BrokerClient implements ConnectionOwner {
     return text === 'null' ? undefined : raw(text);
   }
 
-  /** Declares a schedule; the same declaration id replaces it. @throws BrokerError */
+  /** Creates a schedule, or replaces the one with the same `declarationId`. @throws BrokerError */
   async schedule(request: ScheduleRequest): Promise<ScheduleInfo> {
     if (request.name !== undefined) this.#connection.requireSteps(STEPS);
     if (hasTerms(request)) this.#connection.requireExtension(TERMS);

@@ -3,8 +3,8 @@
  * everything that it has started. shell-guard.ts ends the program if this process is killed.
  *
  * On an abort, each process of the program's tree gets SIGTERM, and SIGKILL after {@link KILL_AFTER_MS}. Processes that
- * outlive the program get the same signals after a grace period. A process outside the tree may hold the output open,
- * so the output is awaited for {@link DRAIN_MS} only.
+ * outlive the program get the same signals after a grace period. The program's output is then read for at most
+ * {@link DRAIN_MS} more, because a process outside the tree may keep the pipes open for ever.
  */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -39,7 +39,7 @@ export interface CommandOptions {
   readonly keepDaemons?: boolean | undefined;
 }
 
-/** What `run` accepts. As in `process.env`, a variable may be undefined, and is then not set. */
+/** The options that `run` accepts. A variable in `env` may be undefined, as in `process.env`, and is then not set. */
 export type CommandInput = Omit<CommandOptions, 'env'> & {
   readonly env?: Readonly<Record<string, string | undefined>> | undefined;
 };
@@ -56,7 +56,7 @@ export interface CommandResult {
 const KILL_AFTER_MS = 5_000;
 /** Replaces `KILL_AFTER_MS` while the executor stops, because it then has less time. See local-executor.ts. */
 const KILL_AFTER_STOPPING_MS = 2_000;
-/** How long the processes that a program leaves behind may go on, such as the `xz` of `> >(xz > out.xz)`. */
+/** How long processes may outlive the program that started them, such as the `xz` of `> >(xz > out.xz)`. */
 export const LEFTOVER_GRACE_MS = 5_000;
 const DRAIN_MS = 1_000;
 const MAX_OUTPUT_BYTES = 64 * 1024 ** 2;
@@ -97,8 +97,8 @@ export async function runCommand(
   if (child.pid === undefined) {
     guard.stop();
     const [error] = (await once(child, 'error')) as [NodeJS.ErrnoException];
-    // Blame this host for a missing program, because another host may have it. A missing `cwd` gives the same error
-    // code, but would be missing on another host too.
+    // Set `notStarted`, which marks the failure as this host's fault, because another host may have the program. Leave
+    // it out for a missing `cwd`, which gives the same error code but would be missing on another host too.
     const isHostFault = cwd === undefined || existsSync(cwd);
     throw new TaskError('command_failed', `${name} cannot be started: ${error.code ?? error.message}`, {
       ...(isHostFault && { details: { notStarted: true } }),
@@ -111,7 +111,7 @@ export async function runCommand(
   signal.addEventListener('abort', abort, { once: true });
   const output = collect(child, maxOutputBytes, abort);
   child.stderr?.on('data', (chunk: Buffer) => jobOutput?.('stderr', chunk));
-  // A program may end without reading its input.
+  // Ignore write errors, because a program may end without reading its input.
   child.stdin?.on('error', () => undefined).end(input);
   try {
     const closed = once(child, 'close');
@@ -227,7 +227,7 @@ function collect(
   return () => ({ stdout: Buffer.concat(stdout), stderr: stderr.toString(), isTooLong: bytes > maxBytes });
 }
 
-/** Resolves with whether the output ended in time. */
+/** Resolves with whether the program's output pipes close within `DRAIN_MS`. */
 async function withinDrain(closed: Promise<unknown>): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<boolean>((resolve) => {

@@ -12,8 +12,8 @@ export interface Dependency {
   readonly jobId: string;
   readonly state: JobOutcome['state'];
   /**
-   * Also true for a completed job whose result has an `exitCode` other than 0. Only a job with `runIf` can have a
-   * failed dependency.
+   * Whether the dependency has failed or was cancelled, or has completed with an `exitCode` other than 0 in its result.
+   * Only a job with `runIf` can have a failed dependency.
    */
   readonly failed: boolean;
   /** The dependency did not run, because of its `runIf`. */

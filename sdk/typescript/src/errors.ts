@@ -19,7 +19,7 @@ export interface TaskErrorOptions {
   readonly retryable?: boolean;
   /** Fails the job now, even if it has retries left; default false. */
   readonly final?: boolean;
-  /** Further facts for the producer, at most 16 KiB of JSON. */
+  /** Further data for the client that enqueued the job, at most 16 KiB of JSON. */
   readonly details?: JsonInput;
   readonly cause?: unknown;
 }
@@ -82,7 +82,7 @@ export interface BrokerErrorOptions {
   readonly cause?: unknown;
 }
 
-/** The broker refused a request, or did not get it. Decide by `code`, never by the message. */
+/** A failed request or connection to the broker. Branch on `code`, never on the message. */
 export class BrokerError extends Error {
   override readonly name = 'BrokerError';
   readonly code: ErrorCode | LocalErrorCode | (string & {});
@@ -100,7 +100,10 @@ export class BrokerError extends Error {
 
 /** The longest message or stack that is reported. */
 const MAX_TEXT_CHARACTERS = 4_000;
-/** How much of a text is searched for secrets. Programs can write megabytes, and the search blocks the connection. */
+/**
+ * How much of a text is searched for secrets; the rest is dropped. Programs can write megabytes, and the search blocks
+ * the event loop, and with it the connection to the broker.
+ */
 const MAX_READ_CHARACTERS = 65_536;
 
 function clip(text: string, characters: number): string {
@@ -166,7 +169,10 @@ function failureFields(thrown: unknown, withDetails: boolean, extension: boolean
   };
 }
 
-/** The stack and each cause get an equal share, so that a long message cannot push out the root cause. */
+/**
+ * Returns the stack of a thrown value, followed by its causes. Each gets an equal share of `characters`, so that a long
+ * message cannot push out the root cause.
+ */
 function tracebackOf(thrown: unknown, characters: number): string {
   const { stack } = Object(thrown) as { stack?: unknown };
   const parts = [...(typeof stack === 'string' ? [stack] : []), ...describeCauses(thrown)];

@@ -28,7 +28,7 @@ const TEXTS: Readonly<Record<string, (fields: Readonly<Record<string, unknown>>)
   'request.refused': ({ code }) => `the broker refused a request: ${code}`,
 };
 
-/** Makes the listener of one executor or client. */
+/** Creates the default event listener of one executor or client, which writes to standard error. */
 export function stderrLog(who: 'executor' | 'client'): EventListener {
   const writtenAt = new Map<string, number>();
   return (event, fields) => {
@@ -41,7 +41,7 @@ export function stderrLog(who: 'executor' | 'client'): EventListener {
     try {
       writeSync(2, `${who}: ${text}\n`);
     } catch {
-      // Standard error is closed or full. The executor goes on.
+      // Drop the line, because standard error is closed or full.
     }
   };
 }

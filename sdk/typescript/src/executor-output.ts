@@ -1,4 +1,4 @@
-/** Sends what the jobs of an executor print. Each job's output leaves before its report. */
+/** Sends the printed output of an executor's jobs to the broker. A job's output is always sent before its report. */
 import { type Execute, encode } from '@reelhost/protocol';
 import { OutputQueue, type OutputStream } from './output-queue.js';
 

@@ -47,8 +47,8 @@ interface AbortRules {
 }
 
 /**
- * After a report has been suspected this many times of making the broker close the connection, a `result_invalid`
- * failure replaces it.
+ * A `result_invalid` failure replaces a report once the broker has closed the connection over unreadable data this many
+ * times while that report was the oldest unanswered one.
  */
 const MAX_UNREADABLE = 2;
 /** How long a job may wait for a slot in this executor before it is returned to the broker, in milliseconds. */
@@ -163,7 +163,8 @@ export class ExecutorRuns {
           this.#run(effect.executionId);
           break;
         case 'sendStarted':
-          // The task was removed while the job waited for a slot. The job is refused, so that another executor gets it.
+          // Send no `started` if the task was removed while the job waited for a slot. `#run` then refuses the job, so
+          // that another executor gets it.
           if (!this.#runs.has(effect.execution.executionId) && !this.tasks.has(effect.execution.task)) break;
           this.#outlet.send(encode('started', this.#outlet.requestId(), ids(effect.execution)));
           this.#output.flush(effect.execution.executionId);
@@ -231,8 +232,8 @@ export class ExecutorRuns {
   }
 
   /**
-   * Decides what to do about a handler that ignores its abort signal. A job that holds resources always waits for its
-   * handler, because its report would free them at the broker.
+   * Decides whether to abandon a handler that ignores its abort signal, or to wait for it. It always waits if the job
+   * holds resources, because the job's report would make the broker free them while the handler still runs.
    */
   #stuck(order: Execute, cause: AbortCause, graceMs: number): 'abandon' | 'wait' {
     const { onStuck } = this.#abort;
@@ -253,8 +254,8 @@ export class ExecutorRuns {
     if (!this.#outlet.mayReport()) return;
     this.#output.flush(execution.executionId);
     if (report.type === 'interrupted' && !this.limits.extension) {
-      // Tay v1 has no `interrupted` message, but disconnecting has the same effect. Settle the execution in a
-      // microtask, because the execution table's current effects must be performed first.
+      // Send no report, because Tay v1 has no `interrupted` message. The executor's disconnect has the same effect.
+      // Settle the execution in a microtask, because the execution table's current effects must be performed first.
       queueMicrotask(() => this.perform(this.table.settled(execution.executionId)));
       return;
     }

@@ -15,7 +15,10 @@ export function messageOf(thrown: unknown): string {
   return `an object without a message, with the keys [${Object.keys(Object(thrown)).join(', ')}]`;
 }
 
-/** Yields each `cause` and each member of an `AggregateError`, the nearest first. It throws if their getters do. */
+/**
+ * Yields the causes of a thrown value, the nearest first: each `cause`, and each member of an `AggregateError`. It
+ * throws if a getter for `cause` or `errors` throws.
+ */
 function* causesOf(thrown: unknown): Generator<unknown> {
   const found = new Set([thrown]);
   let count = 0;
@@ -37,7 +40,7 @@ export function hasCause(thrown: unknown, kind: new (...args: never[]) => unknow
   }
 }
 
-/** Describes each of the causes. */
+/** Returns a "Caused by:" text with the first stack frames for each cause of a thrown value. */
 export function describeCauses(thrown: unknown): string[] {
   const texts: string[] = [];
   try {

@@ -1,10 +1,10 @@
 /**
  * Tracks an executor's executions, without any I/O. The table must never run an execution id twice.
  *
- * An execution is queued (no free slot, see `giveBack`), running, or finished with a report that the broker has not
- * accepted. The report is kept until the broker replies, over any number of connections. `hello.resume` lists all
- * executions, and the broker replies which ones it still wants. A broker without the `reelhost.1` extension runs
- * interrupted jobs again, so all executions of the lost connection are dropped.
+ * An execution is queued until a slot is free (but see `giveBack`), then running, and then finished. Its report is
+ * kept, across reconnects, until the broker replies to it. After a reconnect, `hello.resume` lists all executions, and
+ * the broker replies which ones it still wants. If the broker lacks the `reelhost.1` extension, all executions of the
+ * lost connection are dropped, because such a broker runs interrupted jobs again.
  */
 
 import type { Succeeded } from '@reelhost/protocol';
@@ -203,8 +203,8 @@ export class ExecutionTable {
   }
 
   /**
-   * Returns the jobs that wait for a slot to the broker, except those that the broker believes to be running. It
-   * returns the newest job first, so that the broker keeps their order.
+   * Gives the queued jobs back to the broker, except those that the broker believes to be running. The newest job is
+   * sent first, so that the broker keeps their order.
    */
   giveBack(): ExecutionEffect[] {
     const waiting = this.#queue.filter(({ state, resumed }) => state === 'queued' && !resumed);

@@ -1,6 +1,6 @@
 /**
- * Writes values as JSON, and finds those that JSON cannot represent. `JSON.stringify` changes them without an error:
- * NaN to null, a Map to {}.
+ * Writes values as JSON, and rejects values that JSON cannot represent. `JSON.stringify` alone would silently change
+ * those, for example NaN to null and a Map to {}.
  */
 import { RawJson } from '@reelhost/protocol';
 import { isWellFormed, toWellFormed } from './unicode.js';
@@ -28,7 +28,7 @@ type Findings = { needsConversion: boolean };
 
 type Fault = { readonly path: string; readonly problem: string };
 
-/** The text, or the path of the first bad value and its problem: `$.peaks[3] is NaN`. */
+/** A value's JSON text, or a fault that names the first part that JSON cannot represent: `$.peaks[3] is NaN`. */
 export type JsonText = { readonly text: string } | { readonly fault: string };
 
 /** The JSON text of a value; undefined becomes null. U+FFFD replaces half a surrogate pair in strings. */
@@ -38,11 +38,11 @@ export function jsonTextOf(value: unknown): JsonText {
   if (fault !== null) return { fault: `$${fault.path} ${fault.problem}` };
   if (findings.needsConversion) return { text: writeJson(value) };
   const text = JSON.stringify(value) ?? 'null';
-  // JSON.stringify writes half a surrogate pair as an escape that other peers reject.
+  // Write the value again if it has a lone surrogate, because JSON.stringify escapes it in a form that peers reject.
   return { text: /\\ud[89a-f]/i.test(text) ? writeJson(value) : text };
 }
 
-/** The JSON text of a value that JSON can represent. Raw parts keep their text, and typed arrays become arrays. */
+/** Writes a value that JSON can represent. A `RawJson` in it keeps its text, and typed arrays become arrays. */
 export function writeJson(value: unknown): string {
   const rawTexts: string[] = [];
   const text = JSON.stringify(value, (_key, member: unknown) => {

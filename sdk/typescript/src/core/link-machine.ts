@@ -1,11 +1,12 @@
 /**
- * Decides, as a pure state machine, when a connection to a broker dials, sends its handshake (`greet`), prepares
- * (registers tasks or renews watches) and serves. After a lost connection it backs off (`resting`) and dials again.
- * link.ts performs the effects.
+ * Decides, as a pure state machine, when a connection to a broker dials, sends its handshake (`greet`), prepares (an
+ * executor registers its tasks) and is up. After a lost connection it backs off (`resting`) and dials again. link.ts
+ * performs the effects.
  *
- * Only `stop` or a permanent refusal ends the machine. The backoff also grows if connections end soon after their
- * handshake, because our own messages may be the cause. The usual sequence is: start → dial → opened → greet → greeted
- * → prepare → prepared (up) → lost (down) → rest → dial …
+ * Only the input `stopped` or a permanent refusal ends the machine. The backoff grows with each failed dial. It also
+ * grows if a connection ends soon after its handshake, because the broker may have closed it over a message that we
+ * would send again. The usual sequence is: started → dial → opened → greet → greeted → prepare → prepared (up) → lost
+ * (down) → rest → dial …
  */
 
 /** The phases of a link. */

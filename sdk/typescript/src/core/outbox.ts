@@ -1,9 +1,10 @@
 /**
- * Queues the messages that wait for the socket. They leave in order, a batch at a time, so that an urgent message waits
- * behind at most one large message. An urgent message never overtakes a message about its own job.
+ * Queues the messages that wait for the socket, and hands them out in order, a batch at a time. An urgent message skips
+ * a long queue, so it waits behind at most one large message. It keeps its position if the queue holds an earlier
+ * message about the same job.
  */
 
-/** A batch ends with the message that brings it to this size. */
+/** Messages are added to a batch until it has at least this many characters. */
 export const BATCH_CHARACTERS = 262_144;
 
 /** A message to send. */

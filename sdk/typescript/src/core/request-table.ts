@@ -61,7 +61,7 @@ export class RequestTable {
     return this.#window === SHUT || (this.#sent < this.#window.all && this.#sentLongPolls < this.#window.longPoll);
   }
 
-  /** Removes a request: its reply came, or its time is over. */
+  /** Removes a request that was answered, has failed or has timed out, and sends the requests that waited behind it. */
   close(requestId: string): RequestEffect[] {
     const entry = this.#entries.get(requestId);
     if (entry === undefined) return [];
@@ -72,13 +72,13 @@ export class RequestTable {
     return this.#fill();
   }
 
-  /** The broker is connected. */
+  /** Handles a new connection by sending as many waiting requests as `window` allows. */
   linkUp(window: RequestWindow): RequestEffect[] {
     this.#window = window;
     return this.#fill();
   }
 
-  /** The connection was lost. */
+  /** Handles a lost connection. Sent requests are queued again if repeatable, and otherwise get `unknownOutcome`. */
   linkDown(): RequestEffect[] {
     const effects: RequestEffect[] = [];
     this.#window = SHUT;

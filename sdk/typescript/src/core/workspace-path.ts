@@ -1,10 +1,10 @@
 /**
  * Decides from the text alone whether a path stays inside a session directory. The rules are the same on every system.
  *
- * It refuses what any tool or decoder on the way could read as a way out: absolute forms, drives, streams, parents,
- * home shorthands, escapes, invisible characters, and look-alikes that become separators or dots when they are
- * normalised. It never repairs a path: a wrong one is refused, only empty and `.` components are dropped. Names that
- * are special on Windows alone are ordinary names.
+ * It refuses anything that a tool or decoder could later read as leaving the directory: absolute paths, Windows drives
+ * and streams (`:`), `..`, a leading `~`, percent escapes, invisible characters, and characters that Unicode
+ * normalisation turns into separators or dots. It never repairs a path, and only drops empty and `.` components. Names
+ * that only Windows reserves, such as `NUL`, are allowed.
  */
 import { isWellFormed, utf8Bytes } from './unicode.js';
 
@@ -32,7 +32,7 @@ const ESCAPED = /%(?:25)*(?:2e|2f|5c|00)/i;
 
 const problem = (rule: string, message: string): WorkspacePathProblem => ({ rule, message });
 
-/** Why `path` may not name anything in a session, or undefined. */
+/** Returns why `path` is refused as a path in a session, or undefined if it is valid. */
 export function workspacePathProblem(path: string): WorkspacePathProblem | undefined {
   if (path === '') return problem('empty', 'a path is missing; name a file of the session, such as "clip.mp4"');
   if (!isWellFormed(path)) return problem('unicode', 'the path is not valid Unicode');
