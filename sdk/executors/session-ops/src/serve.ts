@@ -1,12 +1,13 @@
 /**
- * Runs a session executor, and provides all that it needs besides its own ops. An executor names its tasks, its ops and
- * what these need; this file brings options, log, signals, the guard of its child processes, transfers, and the ops
- * that every session has.
+ * Runs an executor that serves sessions. The executor defines its tasks, its own ops and the services that they need.
+ * This file adds option parsing, logging, signal handling, the guard, transfers, and the ops that every session has.
  *
- * Order of events: options → leftovers of a dead executor ended → guard started → scratch folder → `open` of the
- * executor → registered → a signal, or the broker's final refusal → running ops finish or are stopped → `close` →
- * scratch folder removed. Under `reelhost up`, a `--ca-file`, a scratch folder or an `open` that fails is a fault, and
- * is retried.
+ * At the start it reads the options, kills the processes that dead executors have left, starts the guard, creates a
+ * scratch folder, calls the executor's `open`, and registers the tasks. After a signal, or if the broker refuses the
+ * executor for good, the running ops finish or are stopped. Then it calls `close` and removes the scratch folder.
+ *
+ * Under `reelhost up`, a failure to read `--ca-file`, to create the scratch folder or in `open` does not end the
+ * process. It is reported as a fault (see `ExecutorFault`), and the setup is retried.
  */
 
 import type { Logger } from '@reelhost/daemon';
@@ -48,7 +49,7 @@ export interface SessionExecutor<Own extends object = object, Table extends Opti
   readonly ops: OpTable<Services & Own>;
   /** The executor's own ops that may run again after an interruption. */
   readonly idempotentOps?: readonly string[];
-  /** The executor's own ops that only move or read files, and so do not take its resources. */
+  /** The executor's own ops that only handle files, and so run without the resources that its other jobs need. */
   readonly fileOps?: readonly string[];
   readonly options?: Table;
   /** A task that the host's owner submits directly, without a session. It may run again after an interruption. */
@@ -58,11 +59,14 @@ export interface SessionExecutor<Own extends object = object, Table extends Opti
   };
   /** Prepares what the executor's ops need. @throws ExecutorUnusable when this computer lacks something */
   open?(host: ExecutorHost<Table>): Promise<Opened<Own>>;
-  /** Returns the fault for an error of `open`, if the error is specific to this executor. */
+  /** Converts an error of `open` into the fault that `reelhost health` shows. Undefined selects a generic fault. */
   faultOf?(error: Error): ExecutorFault | undefined;
 }
 
-/** What a local task receives. It omits the job's arguments, because anybody at the socket may write them. */
+/**
+ * What a local task receives. It omits the job's arguments, which are untrusted because any client of the broker's
+ * socket can submit a job.
+ */
 export type LocalContext = Pick<TaskContext, 'jobId' | 'terms' | 'signal' | 'progress'> &
   Partial<Pick<TaskContext, 'attempt' | 'timeoutMs'>>;
 
@@ -86,7 +90,7 @@ export interface Opened<Own extends object> {
   readonly services: Own;
   /** Facts about the tasks, for the gateway and for `reelhost status`. */
   readonly attributes?: JsonObject;
-  /** If set, the executor starts with this fault, and offers its tasks later. */
+  /** If set, the executor reports this fault, and registers no tasks until it calls `offer` with attributes. */
   readonly fault?: ExecutorFault;
   /** Tries at once to clear the fault that the executor has reported. Never rejects. */
   retry?(): Promise<unknown>;
@@ -94,8 +98,9 @@ export interface Opened<Own extends object> {
 }
 
 /**
- * Runs an executor until a signal ends it. `argv` is without node and script.
- * @returns the exit code: 0 stopped, 1 unexpected, 2 usage, 78 not usable on this computer
+ * Runs an executor until a signal ends it. `argv` holds only the arguments, without the paths of node and the script.
+ * @returns the exit code: 0 after a normal stop, 1 after an unexpected error, 2 for a usage error, and 78 if the
+ * executor cannot work on this computer
  */
 export async function serveSessions<Own extends object, Table extends OptionTable>(
   executor: SessionExecutor<Own, Table>,
@@ -103,8 +108,8 @@ export async function serveSessions<Own extends object, Table extends OptionTabl
 ): Promise<number> {
   const table = { ...SESSION_OPTIONS, ...executor.options } as typeof SESSION_OPTIONS & Table;
   const usage = `usage: reelhost executor ${executor.name} [options]\n\n${executor.about}\n\n${describeOptions(table)}`;
-  // Under `reelhost up`, an unreadable `--ca-file` is not a usage error, because each attempt at the executor's setup
-  // reads the file again.
+  // Under `reelhost up`, do not read `--ca-file` yet. Each attempt at the executor's setup reads it instead, so that an
+  // unreadable file is retried and is not a usage error.
   const isDeferred = retriesFaults() && !argv.includes('--check');
   const first = isDeferred ? { ...table, 'ca-file': { ...table['ca-file'], read: () => '' } } : table;
   const reread = () => readOptions(table, argv) as OptionValues<typeof table>;
@@ -241,7 +246,8 @@ function sourceCacheOf(
 ): NonNullable<Services['sourceCache']> {
   // Trim the cache, because the limit may be lower than at the last start.
   if (stateDir !== undefined && limitBytes !== undefined) new SourceCacheFolder(stateDir).trim(limitBytes);
-  // Ops share one cache object, because it remembers running evictions and which stores' ETags are not digests.
+  // Ops share one cache object, because it tracks the evictions in progress, and the object stores whose ETags are not
+  // content digests.
   let cache: SourceCache | undefined;
   return ({ sessionsDir, hostReserveBytes }) => {
     if (sessionsDir === undefined) return undefined;
@@ -299,7 +305,7 @@ function withStepRules<All extends Services>(services: All, { stepRules }: TaskC
   return { ...services, priority, hold: ignoresPause ? new WorkHold() : services.hold };
 }
 
-/** Runs the work while the source cache evicts to keep space free for it, and logs how it ended. */
+/** Runs a job's `work` and logs its outcome. Meanwhile the source cache evicts entries as free disk space falls. */
 async function logged(
   order: JsonObject,
   context: TaskContext,

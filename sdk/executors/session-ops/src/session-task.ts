@@ -24,7 +24,7 @@ export const IDEMPOTENT_SESSION_OPS = ['stat', 'read'] as const;
 /** These ops create no file, so they need no flush. */
 const READING_OPS: ReadonlySet<string> = new Set(['read', 'stat', 'list', 'publish', 'ffprobe', 'close']);
 
-/** For these ops, `output_too_large` means that a file is too large, and not the op's answer. */
+/** The ops whose `output_too_large` error is about a file. For other ops it is about the size of the op's reply. */
 const OUTPUT_OPS: ReadonlySet<string> = new Set(['ffmpeg', 'render', 'publish']);
 
 /** The bytes to keep free for the host if the broker names no reserve. */
@@ -41,8 +41,8 @@ export interface OpContext {
 }
 
 /**
- * `own` are the ops of the executor besides those of every session. `warn` receives an op's warnings, with the id of
- * the gateway's job if the op's request names one.
+ * Runs the op that the job's `args` name. `own` holds the ops that the executor adds to {@link SESSION_OPS}. `warn`
+ * receives an op's warnings, with the id of the gateway's job if the op's request names one.
  * @throws TaskError; anything else an op throws is a bug and becomes `internal_error` without its message
  */
 export async function runSessionOp<S extends Services>(
@@ -65,10 +65,12 @@ export async function runSessionOp<S extends Services>(
   // id.
   const { dir } = job.session;
   const session = { id: basename(dir), dir, spec: job.session.spec };
-  // Set if the op changes nothing but its target file, so that the rest of the session's folder need not be scanned.
+  // The session's files, if the op is a `stage` into the folder on the host. Such an op changes only its target file,
+  // so the flush and the release of pins below need not scan the whole folder.
   let staged: FolderFiles | undefined;
   try {
-    // `close` removes everything, and must work in a folder that cannot be searched.
+    // Remove abandoned downloads first. Skip that for `close`, which removes everything anyway, and must work even if
+    // the folder cannot be searched.
     if (job.op !== 'close') await takeOverFolder(dir, services.sessionMaxFiles);
     const isChanged = watchChanges();
     const cache = context.terms && services.sourceCache?.(context.terms);

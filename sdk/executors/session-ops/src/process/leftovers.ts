@@ -38,9 +38,9 @@ export function lastPid(): number {
 }
 
 /**
- * Whether a program that has exited has certainly left no process. Linux assigns pids in order, so after a short run
- * only the few pids after the program's own need a check. It returns false in any doubt.
- * @param forksBefore {@link countForks} before the program started
+ * Returns true if an exited program has certainly left no process behind, and false in any doubt. Linux assigns pids in
+ * order, so after a short run only the few pids after the program's own need a check.
+ * @param forksBefore the result of {@link countForks} before the program started
  */
 export function hasLeftNothing({ leader, marker, seen }: ProcessTree, forksBefore: number): boolean {
   if (leader === undefined || seen !== undefined || kill(-leader, 0) || !isProcOurs()) return false;

@@ -16,14 +16,15 @@ import { hasProcessEnded, processMark } from '@reelhost/daemon/platform';
 export const MARKER_VARIABLE = 'REELHOST_CHILD';
 
 /**
- * A prefix for the marker of a run whose daemons may outlive the executor; the SDKs use it too. A search for the whole
- * marker finds those daemons, but neither the cleanup of an executor's processes nor the broker does.
+ * A prefix for the marker of a run whose daemons may outlive the executor; the SDKs use it too. It hides those daemons
+ * from the broker and from the cleanup of an executor's processes. Only a search for the whole marker, with this
+ * prefix, finds them.
  */
 export const DAEMON_PREFIX = 'daemon:';
 
 /**
- * A prefix for a marker in the guard's list. It makes the guard send SIGTERM to the run's process group before it kills
- * the process tree.
+ * A prefix for a marker that the executor registers with its guard. If the executor dies, the guard sends SIGTERM to
+ * that run's process group before it kills the process tree.
  */
 export const TERMINATE_PREFIX = 'terminate:';
 
@@ -43,7 +44,7 @@ export function isProcOurs(): boolean {
   try {
     return readlinkSync('/proc/self') === String(process.pid);
   } catch {
-    return true; // Without /proc, `ps` lists the processes.
+    return true; // There is no /proc. Processes are then listed with `ps`, whose pids are valid here.
   }
 }
 
@@ -66,8 +67,9 @@ export interface MarkedProcess {
 }
 
 /**
- * Lists all living processes whose marker begins with `prefix` (`''`: any), without the calling process. It takes about
- * 4 ms per 200 processes, so `among` and `isUnrelated` may narrow the search.
+ * Lists all living processes whose marker begins with `prefix`, except the calling process. An empty prefix matches any
+ * marker. The search takes about 4 ms per 200 processes, so callers can limit it to the pids in `among`, or skip those
+ * for which `isUnrelated` returns true.
  */
 export function markedProcesses(
   prefix: string,
@@ -79,7 +81,7 @@ export function markedProcesses(
   return found.map(({ pid, value }) => ({ pid, marker: value }));
 }
 
-/** Whether a process declares that it belongs to no job. */
+/** Whether a process carries `NO_JOB_MARKER`, which means that it belongs to no job, like a host started on demand. */
 export function isIndependent(pid: number): boolean {
   return markedProcesses(NO_JOB_MARKER, [pid]).length > 0;
 }
@@ -107,7 +109,8 @@ export function sweepOrphans(): number {
  * Signals a process, or a group if the pid is negative. Returns false if it does not exist, or belongs to another user.
  */
 export function kill(pid: number, signal: NodeJS.Signals | 0): boolean {
-  // 0, 1 and -1 mean "my group", init and "everybody"; beyond 32 bits the number would wrap around to one of them.
+  // Refuse the pids 0, 1 and -1, which mean this process's group, init and all processes. Also refuse a number beyond
+  // 32 bits, because it could wrap around to one of them.
   if (!Number.isInteger(pid) || Math.abs(pid) <= 1 || Math.abs(pid) > 0x7fffffff) return false;
   try {
     process.kill(pid, signal);

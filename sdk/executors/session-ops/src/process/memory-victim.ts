@@ -1,15 +1,18 @@
 /**
- * Chooses the program to kill when all programs together need too much memory. That is usually the largest program,
- * with two exceptions. If a job has already been restarted for lack of memory, a later program that can wait is killed
- * instead, or a long encode would start over whenever a small one begins. And if the largest program cannot wait, a job
- * that was restarted after it began is killed instead, because a restart must not make a running program fail.
+ * Chooses the program to kill when all programs together need too much memory. That is usually the largest program, and
+ * its job may then wait for memory and start over. There are two exceptions:
+ *
+ * - If a job has already started over, a program that began after that restart is killed, provided that its own job can
+ *   wait. Otherwise a long encode would start over whenever a small one begins.
+ * - If the largest program's job cannot wait, a job that started over after that program began is killed, because a
+ *   restart must not make a running program fail.
  */
 
 /** What `chooseVictim` needs to know about a program's job. It is read each time that a program must be killed. */
 export interface RestartStatus {
   /** When the job started over after waiting for memory, by `performance.now()`. */
   readonly restartedAt: number | undefined;
-  /** Whether the job starts over after a kill, and its time limit allows a long wait. */
+  /** Whether the job would start over if its program were killed, and has a timeout long enough to wait for memory. */
   readonly canWait: boolean;
 }
 
@@ -19,15 +22,15 @@ export interface Candidate {
   readonly startedAt: number;
   readonly restart?: RestartStatus | undefined;
   /**
-   * Whether a job that was killed for lack of memory waits for this program to end. No job waits for a program that may
-   * be an endless recording.
+   * Whether jobs that were killed for lack of memory wait for this program to end before they start over. False for a
+   * program that may never end, such as a recording.
    */
   readonly isCompetitor?: boolean;
 }
 
 export function chooseVictim<T extends Candidate>(programs: readonly T[]): T | undefined {
-  // Consider the latest restart first. Otherwise a large restarted job would be killed for each new job, just because a
-  // small job was restarted before it.
+  // Find the largest program that began after a restart, and try the latest restart first. Otherwise the earlier
+  // restart of a small job would get a large restarted job killed again for each new job.
   const restarts = programs.flatMap(({ restart }) => restart?.restartedAt ?? []).sort((a, b) => b - a);
   const later = restarts.map((time) => largestOf(begunAfter(programs, time))).find((found) => found !== undefined);
   if (later?.restart?.canWait === true) return later;

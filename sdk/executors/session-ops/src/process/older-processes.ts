@@ -1,8 +1,8 @@
 import type { ProcessFacts } from '@reelhost/daemon/platform';
 
 /**
- * Returns a test for processes that started before an executor, and so cannot descend from it. On a desktop, that is
- * most of them. If the executor's start time is unknown, no process passes.
+ * Returns a function that tells whether a process started before an executor, and so cannot descend from it. That rules
+ * out most processes on a desktop. The function returns false if the executor's start time is unknown.
  */
 export function startedBefore(
   executorStart: string | null | undefined,

@@ -1,8 +1,8 @@
 import { resourceBounds } from './resource-watch.js';
 
 /**
- * By default, one op may use the whole memory limit that all ops share, up to this size. The usual half of the memory
- * is too little for a 4K encode on a small host.
+ * The minimum for an op's default memory limit, unless the limit that all ops share is lower still. The usual default,
+ * half of the host's memory, is too little for a 4K encode on a small host.
  */
 const SMALL_HOST_OP_BYTES = 4 * 1024 ** 3;
 

@@ -1,11 +1,11 @@
 /**
- * Suspends a process tree without losing data in a pipe between its processes. SIGSTOP cuts a blocked write short, and
- * a Python with PYTHONUNBUFFERED, which every task has, drops the rest of that write. So such a writer is suspended
- * last.
+ * Suspends a process tree without losing data in a pipe between its processes. SIGSTOP interrupts a blocked write, and
+ * Python then drops the unwritten rest if PYTHONUNBUFFERED is set, as it is for every task. This file calls such a
+ * Python process a writer, and avoids sending it SIGSTOP.
  *
- * Order of events: all other processes stop → each writer blocks on its full pipe, or is stopped after BLOCK_WITHIN_MS →
- * the tree counts as suspended → a blocked writer is stopped after all if it leaves its write or uses the CPU.
- * So a writer can still lose data if it is slow, has busy threads, or handles SIGCHLD.
+ * All other processes are stopped first. Each writer then blocks on its full pipe, or is stopped after BLOCK_WITHIN_MS,
+ * and the tree counts as suspended. A blocked writer is stopped later if its write returns or it uses the CPU. So a
+ * writer can still lose data if it is slow, has busy threads, or handles SIGCHLD.
  *
  * Only /proc is read, and no link in it is followed, because its target may lie on a hung mount.
  */
@@ -20,8 +20,8 @@ const EXTRA_MS = 250;
 const SETTLE_POLL_MS = 50;
 const WATCH_POLL_MS = 250;
 /**
- * A writer counts as idle if it uses at most this many CPU ticks of 10 ms in one measuring interval, because a timer
- * thread such as tqdm's wakes briefly.
+ * A blocked writer counts as idle if it uses at most this many CPU ticks of 10 ms within IDLE_WINDOW_MS. A few ticks
+ * are allowed, because a timer thread such as tqdm's wakes briefly.
  */
 const IDLE_TICKS = 2;
 const IDLE_WINDOW_MS = 10_000;
@@ -40,9 +40,9 @@ interface Writer {
 }
 
 /**
- * Suspends the tree, and calls `onSuspended` with the result of {@link holdTree}. If the tree has no unbuffered Python
- * that writes to a pipe, that call is synchronous.
- * @returns a function that ends the checks. Call it before the tree continues.
+ * Suspends the tree, and calls `onSuspended` with the names of the processes that could not be stopped (see
+ * {@link holdTree}). If the tree has no unbuffered Python that writes to a pipe, that call is synchronous.
+ * @returns a function that stops polling the writers. Call it before the tree is resumed.
  */
 export function suspendTree(tree: ProcessTree, onSuspended: (running: string[]) => void): () => void {
   let writers = findWriters(tree);
@@ -60,10 +60,10 @@ export function suspendTree(tree: ProcessTree, onSuspended: (running: string[]) 
     const active = writers.filter(isActive);
     for (const writer of writers) writer.earlier = activityOf(writer.pid);
     const isLate = performance.now() >= deadline;
-    // A reader that has not acted on its SIGSTOP yet may still wake its writer.
+    // Keep waiting while a reader is runnable: it has not acted on its SIGSTOP yet, and may still wake its writer.
     const mayRead = writers.some(({ readers }) => readers.some((pid) => activityOf(pid).isRunnable));
     if (active.length === 0 && (isLate || !mayRead)) {
-      // A writer may have started a process meanwhile.
+      // Stop the other processes once more, because a writer may have started a new one meanwhile.
       stopOthersAnd([]);
       onSuspended(running);
       watch(performance.now());
@@ -107,8 +107,8 @@ function findWriters(tree: ProcessTree): Writer[] {
 }
 
 /**
- * Returns what a process's standard output points to, if that may be a pipe. A pipe is recognized by its position,
- * which stays 0. A file that is still empty matches too, which only costs a wait.
+ * Returns the link target of a process's standard output if that may be a pipe, which is recognized by a file position
+ * of 0. A regular file that is still empty matches too, but that only delays the suspension.
  */
 function outputPipeOf(pid: number): string | undefined {
   const target = linkOf(`${pid}/fd/1`);
@@ -140,7 +140,7 @@ function firstToStop(active: readonly Writer[]): readonly Writer[] {
 function activityOf(pid: number): Activity {
   const threads = entriesOf(`${pid}/task`);
   return {
-    // Newer kernels call this wait channel `anon_pipe_write`.
+    // Match a substring, because newer kernels call this wait channel `anon_pipe_write`.
     isBlocked: threads.some((thread) => textOf(`${thread}/wchan`).includes('pipe_write')),
     isRunnable: threads.some((thread) => statOf(thread).state === 'R'),
     ticks: statOf(`${pid}`).ticks,

@@ -1,11 +1,11 @@
 /**
- * Finds and ends all processes that a program started, wherever they hide. A process belongs to the tree by its group,
- * by the marker in its environment, by its parent, or because it was seen in the tree before. Hostile code can change
- * its group, its marker and its parent, but not all three between two scans.
+ * Finds and ends all processes that a program started. A process belongs to the tree if it is in the program's process
+ * group, has the program's marker in its environment, has a parent in the tree, or was in the tree at the last scan.
+ * Hostile code can change its group, its marker and its parent, but not all three between two scans.
  *
- * To kill a tree, its processes are first stopped (SIGSTOP) until no new one appears: a process that was not seen yet
- * would lose its parent and get away. This is repeated until two scans in a row find nothing, or GIVE_UP_MS have
- * passed. A process in an uninterruptible wait cannot be killed.
+ * Before a tree is killed, its processes are stopped (SIGSTOP) until a scan finds no new one. Otherwise a new child
+ * could lose its parent before any scan has seen it, and escape. Stopping and killing are repeated until two scans in a
+ * row find nothing, or GIVE_UP_MS have passed, because a process in an uninterruptible wait cannot be killed.
  */
 import { walkProcessTree } from '@reelhost/daemon/internal';
 import { type ProcessFacts, processTable, readProcess } from '@reelhost/daemon/platform';
@@ -19,7 +19,7 @@ import { startedBefore } from './older-processes.js';
 export const KILL_AFTER_MS = 7_000;
 const SWEEP_MS = 40;
 const GIVE_UP_MS = 4_000;
-/** The maximum number of scans for freezing a tree. A few are enough to stop a fork bomb. */
+/** The maximum number of scans in {@link freeze}. A few are enough to stop a fork bomb. */
 const MAX_FREEZES = 50;
 
 /**
@@ -29,11 +29,11 @@ const MAX_FREEZES = 50;
 export interface ProcessTree {
   leader?: number;
   marker: string;
-  /** Start times of all processes seen so far, by pid. */
+  /** The start times of the tree's processes at the last scan, by pid. */
   seen?: Map<number, string>;
   /**
-   * True for a trusted program. Such a program may start a reelhost host on demand. That host serves other clients too,
-   * so it does not count as part of the tree.
+   * True for a trusted program. If such a program starts a reelhost host on demand, that host does not count as part of
+   * the tree, because it serves other clients too.
    */
   isTrusted?: boolean;
   /** The first process of the tree's sandbox. All others descend from it, whatever they do to their environment. */
@@ -43,7 +43,9 @@ export interface ProcessTree {
    * signal handlers must run.
    */
   isTerminating?: boolean;
-  /** The time spent suspended that does not count against a timeout; see work-hold.ts. */
+  /**
+   * Returns how long the tree has been suspended in total, so that timeouts can exclude that time; see work-hold.ts.
+   */
   excusedMs?: () => number;
 }
 
@@ -74,12 +76,15 @@ export function livingMembers(tree: ProcessTree): number[] {
   return treeMembers(tree, table).filter((pid) => hasLivingThread(table.get(pid)));
 }
 
-/** A process counts as a zombie once its first thread has ended, although its other threads go on. */
+/**
+ * Whether any thread of the process still runs. `isAlive` is not enough, because a process shows as a zombie once its
+ * first thread has ended, even if other threads go on.
+ */
 function hasLivingThread(facts: ProcessFacts | undefined): boolean {
   return facts !== undefined && (facts.isAlive || facts.threads > 1);
 }
 
-/** Sends each process of the tree the signal once. @returns whether any was there. */
+/** Sends the signal once to each process of the tree. @returns whether any process received it */
 export function signalTree(tree: ProcessTree, signal: NodeJS.Signals): boolean {
   const members = signal === 'SIGKILL' ? freeze(tree) : outsideGroup(tree);
   let any = tree.leader !== undefined && kill(-tree.leader, signal);
@@ -108,7 +113,8 @@ export function holdTree(tree: ProcessTree, spared: ReadonlySet<number> = new Se
 }
 
 /**
- * Resumes a tree, children first, because a shell with job control that finds its child stopped runs its next command.
+ * Resumes a tree, children first. Otherwise a shell with job control would find its child stopped, and would go on to
+ * its next command.
  */
 export function continueTree(tree: ProcessTree): void {
   const table = processTable();

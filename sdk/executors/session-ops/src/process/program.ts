@@ -1,10 +1,10 @@
 /**
- * Runs a program for an op in the session's directory, within every bound of the op: time, memory, processes, disk
- * space, files, file size.
+ * Runs a program for an op in the session's directory, within the op's limits on time, memory, processes, disk space,
+ * the number of files and their size.
  *
- * Order of events: the space in the session and on the disk is checked → the program starts, is watched and ends → what
- * a stopped program wrote is removed. A program that ends by itself is a result, whatever its exit code. An error says
- * what kept it from starting or finishing.
+ * The free space in the session and on the disk is checked before the program starts, and the limits are enforced while
+ * it runs. If it exceeds a limit other than time, the files that it created or enlarged are removed. A program that
+ * exits by itself yields a result, whatever its exit code. If it cannot start or finish, an error says why.
  */
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
@@ -30,7 +30,7 @@ import type { MemoryCompetitor, ResourceBreach } from './resource-watch.js';
 export const MAX_TIMEOUT_SEC = 86_400;
 /** The exit code with which a shell reports SIGKILL. */
 const KILLED = 137;
-/** How a sandbox reports that its program has died of SIGHUP. */
+/** The exit code with which a sandbox reports that its program has died of SIGHUP. */
 const HUNG_UP = 129;
 const KILL_CANCELLED_AFTER_MS = 500;
 
@@ -126,7 +126,8 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
     services.guardian,
   );
   for (const end of ends) end();
-  // Overlong arguments are the job's own fault, so the error must not make the host withdraw its tasks.
+  // Report overlong arguments as the job's own error. `<name>_unavailable` would blame the host, and could make the
+  // executor withdraw its tasks.
   if (outcome.kind === 'not_started' && outcome.code === 'E2BIG')
     throw new TaskError('argv_not_allowed', `the arguments of ${name} are too long for this system; split the work`);
   if (outcome.kind === 'not_started') throw unavailable(name, outcome.code, outcome);
@@ -143,8 +144,8 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
     const { fileBytes, totalBytes } = bounds;
     const tight = { ...bounds, fileBytes: fileBytes - met, totalBytes: totalBytes - met };
     breach = await findBreach(sessionDir, tight, before.files);
-    // After a failure, check for a full disk too, because the kernel's file size limit also protects the disk space
-    // that is reserved for the host.
+    // After a failure, check for a full disk too. The kernel's file size limit is capped by the free space, so the
+    // program may have failed because it reached the space that is reserved for the host.
     if (met === 1 && (await diskRoom()) <= 0) breach ??= hostDiskFull(bounds.hostReserveBytes);
   }
   if (breach) {

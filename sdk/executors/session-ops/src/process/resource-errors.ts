@@ -4,7 +4,8 @@ import { TaskError } from '@reelhost/sdk';
 import type { ResourceBreach } from './resource-watch.js';
 
 /**
- * The `reason` in the details of a `memory_limit`. A folder watch uses it to decide what to do about the failed job.
+ * The `reason` in the details of a `memory_limit` error: the program exceeded its own limit, all programs exceeded
+ * their shared limit, or something else killed it. A folder watch uses it to decide what to do about the failed job.
  */
 type MemoryReason = 'own_bound' | 'shared_bound' | 'killed';
 

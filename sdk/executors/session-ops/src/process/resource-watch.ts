@@ -1,7 +1,7 @@
 /**
- * Bounds the memory, the processes and the threads of the programs that ops run. The kernel's own limits count per
- * process, or per user; this watch counts per op, with all processes that a program started, and over all ops of the
- * host. It also keeps every new process at the priority of the host. Threads are counted on Linux only.
+ * Limits the memory, the processes and the threads of the programs that ops run. The kernel's own limits apply per
+ * process or per user. This watch instead adds up all processes of an op, and also the memory of all ops of the
+ * executor. It also applies the program's CPU priority to new processes. Threads are counted on Linux only.
  */
 
 import { MemoryGauge } from '@reelhost/daemon/internal';
@@ -21,9 +21,9 @@ export interface ResourceBounds {
   readonly allMemoryBytes: number;
 }
 
-/** The bounds of one program, where they are not those of the watch. Either may be infinite. */
+/** Limits for one program that replace the `bounds` of the `ResourceWatch`. Either limit may be infinite. */
 export interface ProgramLimits extends Pick<ResourceBounds, 'memoryBytes' | 'tasks'> {
-  /** Returns the size of the program's files in memory. */
+  /** Returns the size of the program's files that are stored in memory, such as those in /dev/shm. */
   readonly fileBytes?: () => number;
 }
 
@@ -38,7 +38,7 @@ export interface ResourceBreach {
   readonly sparesLarger?: boolean;
 }
 
-/** A program of an executor whose jobs can wait for memory. */
+/** Describes a program whose memory use is tracked so that other jobs can wait for that memory to become free. */
 export interface MemoryCompetitor {
   /** The id of the program's local job, for the log. */
   readonly jobId?: string | undefined;
@@ -62,7 +62,7 @@ export function resourceBounds(memoryBytes = Math.floor(hostMemoryBytes() / 2), 
 const POLL_MS = process.platform === 'linux' ? 250 : 1_000;
 /**
  * The maximum number of polls between two scans of the process table. A scan is needed even if no pid is new, because a
- * process can open a kernel session, whose priority must then be lowered.
+ * process can call setsid(2), and the CPU priority of its new session must then be lowered.
  */
 const SCAN_EVERY = 8;
 /**
@@ -138,9 +138,9 @@ export class ResourceWatch {
   }
 
   /**
-   * Scans the process table if needed, and enforces the limits. A tree can gain a process or thread only if the host
-   * has assigned a new pid. Each new pid is read at two polls, because a process's marker is unreadable while it loads
-   * a new program.
+   * Scans the process table if needed, and enforces the limits. Most polls skip the scan if the kernel has assigned no
+   * new pid, because no tree can have gained a process or thread then. A new pid is scanned at two polls in a row,
+   * because a process's marker is unreadable during exec.
    */
   #poll(): void {
     this.#polls += 1;

@@ -1,7 +1,8 @@
 /**
  * Runs our shell scripts as `runScript` does, but keeps each shell alive briefly for reuse. Forking Node takes longer
  * than flushing a quick job's files, whereas forking the shell costs almost nothing. A shell serves one call at a time,
- * so a hung mount still blocks only its caller. A script must be safe to run twice.
+ * so a hung mount still blocks only its caller. A script must be safe to run twice, because it is run again if a reused
+ * shell dies without replying.
  */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
@@ -76,15 +77,15 @@ class Shell {
     this.#child.on('exit', () => {
       this.isAlive = false;
     });
-    // Even with exit code 0, a shell that has not replied has not run the script.
+    // Report no exit code if the shell ends without a reply, because its own exit code says nothing about the script.
     this.#child.on('close', () => this.#caller?.resolve({ exitCode: null, stderr: this.#reply.trim() }));
-    // Ignore errors on the shell's input. If no descriptors are free, the child has no streams at all, and emits
-    // `error`.
+    // Ignore errors on the shell's input. The streams are missing if no descriptors were free, in which case the child
+    // emits `error`.
     this.#child.stdin?.on('error', () => undefined);
     this.#child.stderr?.setEncoding('utf8').on('data', (text: string) => this.#received(text));
   }
 
-  /** @throws the reason of `signal`, or the error of the start */
+  /** Runs the script once. @throws the reason of `signal`, or the error that kept the shell from starting */
   async ask(request: string, signal: AbortSignal | undefined): Promise<ScriptEnd> {
     const abort = (): void => {
       if (this.#child.pid !== undefined) kill(-this.#child.pid, 'SIGKILL');
@@ -105,9 +106,7 @@ class Shell {
     }
   }
 
-  /**
-   * Closes the shell's standard input, which makes the shell exit. For the same reason it exits when this process dies.
-   */
+  /** Closes the shell's standard input, which makes the shell exit. The input also closes if this process dies. */
   close(): void {
     this.#child.stdin?.destroy();
     this.#child.stderr?.destroy();

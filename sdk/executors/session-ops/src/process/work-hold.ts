@@ -2,10 +2,10 @@
  * Suspends programs while the owner's pause or a `[guest]` rule requires it, and continues them afterwards. They keep
  * their memory and open files.
  *
- * A suspended job's timeouts on this host stop too. A gateway's timeouts keep running, and only the bridge knows them.
- * So an op from a gateway is not suspended while the bridge's status file marks its job with `runsOn`. If that file is
- * stale, as on a full disk, nothing would resume the op before the gateway's timeout, so only `pause --now` suspends
- * the op then.
+ * A suspended job's timeouts on this host stop too, but a gateway's timeouts keep running. Only the bridge knows those,
+ * so it marks a job with `runsOn` in its status file when the job's op must keep running, and that op is not suspended.
+ * If the file is stale, as on a full disk, the bridge could not resume an op before the gateway's timeout. Then only
+ * `pause --now` suspends a gateway's op.
  */
 import { BRIDGE_STALE_MS, type BridgeStatusFile, readHostFile } from '@reelhost/daemon/host-files';
 import { awakeClock } from '@reelhost/daemon/internal';
@@ -72,7 +72,8 @@ export class WorkHold {
   }
 
   /**
-   * The progress report for a local job that has no running program while the host suspends work. Undefined otherwise.
+   * A progress report that marks a job as suspended, for a local job that currently has no program to suspend.
+   * Undefined if the host is not suspending work.
    */
   get idleReport(): ProgressReport | undefined {
     return this.#gate.holdsRunning ? { ...reportOf(this.#gate, []), held: true } : undefined;
@@ -108,7 +109,7 @@ export class WorkHold {
 
   #apply(program: HeldProgram): void {
     const { tree, run } = program;
-    // End a current suspension even if the program must stay suspended, because the reported reason may have changed.
+    // End the current suspension even if a new one follows at once, so that a changed reason is reported.
     const wasHeld = endHold(program);
     const mustHold = this.#mustHold(program);
     if (this.#gate.holdsRunning && run.jobId !== undefined)
@@ -145,7 +146,8 @@ function runsOn(stateDir: string | undefined, jobId: string | undefined, gate: W
     const isStale = Date.now() - Date.parse(updatedAt) > BRIDGE_STALE_MS;
     return jobs.some((job) => job.jobId === jobId && (job.runsOn === true || (isStale && !isPausedNow(gate))));
   } catch {
-    // The bridge's status file is missing if a local client has opened the session, because no bridge is involved then.
+    // Allow the suspension if the bridge's status file cannot be read. The file may be missing when a local client has
+    // opened the session, because no bridge is involved then.
     return false;
   }
 }
@@ -192,8 +194,9 @@ function isHoldReport({ stage, coordinating }: ProgressReport): boolean {
 }
 
 /**
- * Wraps the progress callback of one job. While the job is suspended, every report says so and keeps the last
- * percentage. Otherwise output that was still in a pipe would restart the job's timeout.
+ * Wraps the progress callback of one job so that, while the job is suspended, every report says so and keeps the last
+ * percentage. Otherwise program output that was still in a pipe would produce an ordinary report, which would end the
+ * pause of the job's timeout.
  */
 export function holdAware(progress: Progress): Progress {
   let hold: ProgressReport | undefined;

@@ -11,12 +11,16 @@ export const INSTALLERS: Readonly<Record<string, string>> = {
 };
 const APPARMOR_PROFILE = 'bwrap-userns-restrict';
 
-/** Returns advice on what prevents a sandbox. `hasLandlock` says whether the sandbox profile can use Landlock too. */
+/**
+ * Returns advice on how to get a working sandbox. `hasLandlock` says whether the caller could use Landlock instead of
+ * bubblewrap.
+ */
 export function sandboxAdvice(platform: NodeJS.Platform = process.platform, root = '', hasLandlock = true): string {
   if (platform === 'darwin') return 'the macOS sandbox is untested; please report the output of "reelhost doctor"';
   if (platform !== 'linux') return 'there is no sandbox for this system';
   const has = (path: string): boolean => existsSync(root + path);
-  // Check for a container first. It sees its host's sysctls, but its own security profile forbids user namespaces.
+  // Check for a container first, because the sysctls below would mislead there: they are the host's, whereas it is the
+  // container's own security profile that forbids user namespaces.
   const isContainer = has('/.dockerenv') || has('/run/.containerenv') || has('/run/secrets/kubernetes.io');
   if (isContainer && hasLandlock) {
     return 'in a container use Landlock: util-linux 2.41 or newer in the image, and Linux 5.13 or newer with Landlock enabled';

@@ -1,10 +1,10 @@
 /**
- * Builds the sandbox that all profiles share: namespaces of its own for users, files, network, processes and IPC, made
- * by bubblewrap without privileges. A program has no network, no capabilities and a read-only root. A profile adds the
- * mounts and the system call filter for one kind of program.
+ * Builds the basic bubblewrap sandbox, which needs no privileges. A program gets its own namespaces for users, files,
+ * network, processes and IPC, and has no network, no capabilities and a read-only root. A `Profile` adds the mounts and
+ * the system call filter for one kind of program.
  *
- * The options go through a pipe and not through the command line, because a child can read the command line of its
- * process 1, which would name the owner's folders.
+ * bubblewrap reads its options from a pipe. On the command line they would reveal the owner's folders, because a
+ * sandboxed program can read the command line of its process 1.
  */
 import { lstatSync, readlinkSync } from 'node:fs';
 import { release } from 'node:os';
@@ -26,14 +26,14 @@ export interface Profile {
   readonly filter: Uint8Array | undefined;
 }
 
-/** A command line, and what it must find at its descriptors 3 and 4. */
+/** A command line that runs a program in a sandbox. `inputs` must be piped to its descriptors 3 and 4. */
 export interface ConfinedCommand {
   readonly program: string;
   readonly argv: readonly string[];
   readonly inputs: readonly Uint8Array[];
 }
 
-/** Puts `command` into a sandbox. `bwrap` is the absolute path of that program. */
+/** Wraps `command` so that it runs in a sandbox. `bwrap` is the absolute path of bubblewrap. */
 export function confined(
   bwrap: string,
   { disableUserns, processes }: BubblewrapOptions,
@@ -68,7 +68,8 @@ export function confined(
 
 /** Derives the host's options from `help`, the output of `bwrap --help`. */
 export function bubblewrapOptions(help: string, processes: number | undefined): BubblewrapOptions {
-  // Linux 5.14 and later count processes per user namespace. Before, all processes of the user would count.
+  // Limit processes only on Linux 5.14 and later, which count them per user namespace. Older kernels would count all
+  // processes of the user against the limit.
   const [major = 0, minor = 0] = release().split('.').map(Number);
   const countsPerNamespace = major > 5 || (major === 5 && minor >= 14);
   return { disableUserns: help.includes('--disable-userns'), processes: countsPerNamespace ? processes : undefined };
@@ -96,8 +97,8 @@ export function systemMounts(folders: readonly string[]): string[] {
 }
 
 /**
- * Finds a program that confines others, in system folders only, because one from an arbitrary PATH cannot be trusted.
- * REELHOST_SANDBOX_PATH adds a folder, for tests and unusual systems.
+ * Finds a sandboxing tool such as `bwrap`. Only system folders are searched, because a tool from an arbitrary PATH
+ * cannot be trusted. REELHOST_SANDBOX_PATH adds a folder, for tests and unusual systems.
  */
 export function sandboxProgram(name: string, env: NodeJS.ProcessEnv = process.env): string | undefined {
   const extra = env['REELHOST_SANDBOX_PATH'];

@@ -29,12 +29,13 @@ const { ALLOW, JUMP_IF_AT_LEAST, JUMP_IF_EQUAL, LOAD, REFUSE, RETURN } = BPF;
 const NUMBER_AT = 0;
 const ARCHITECTURE_AT = 4;
 const KILL_PROCESS = 0x8000_0000;
-/** x86-64 has a second set of numbers (x32) from here on; no program we run uses it. */
+/** On x86-64, the system call numbers of the x32 ABI start here. They are refused, and no program we run uses them. */
 const X32_FROM = 0x4000_0000;
 
 /**
- * Returns the bytes of a filter for `architecture` (Node's `process.arch`), or undefined if its calls are not known
- * here. The rules start with the call's number loaded. A call that passes them all is allowed.
+ * Returns the bytes of a filter for `architecture` (Node's `process.arch`), or undefined if its system call numbers are
+ * unknown. When the instructions from `rules` begin, the accumulator holds the call's number. The call is allowed if
+ * none of them returns.
  */
 export function callFilter(
   architecture: string,

@@ -52,7 +52,7 @@ export interface Architecture {
   truncate: number;
   clone: number;
   unshare: number;
-  /** The calls that open a file, with the position of their flags. */
+  /** The system calls that open a file: each one's number, and the index of its flags argument. */
   opens: readonly (readonly [number: number, flagsArgument: number])[];
 }
 
@@ -113,8 +113,8 @@ const GENERIC_CALLS: Omit<Architecture, 'audit'> = {
 };
 
 /**
- * The known architectures, by Node's name. Others get no filter, because their call numbers, and any call that
- * multiplexes sockets, are not known here.
+ * The supported architectures, by Node's `process.arch`. Others get no filter, because their system call numbers are
+ * not listed here, and they may have a call such as socketcall(2) that multiplexes the socket calls.
  */
 export const ARCHITECTURES: Readonly<Record<string, Architecture>> = {
   x64: {

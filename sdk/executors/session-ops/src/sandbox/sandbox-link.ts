@@ -1,10 +1,10 @@
-/** Connects a run to the sandbox around its program. */
+/** Defines the files and sockets that `runChild` passes to a sandbox, and detects when a sandbox has ended. */
 import type { Duplex } from 'node:stream';
 import { setTimeout as wait } from 'node:timers/promises';
 import { hasProcessEnded } from '@reelhost/daemon/platform';
 import type { ProcessTree } from '../process/process-tree.js';
 
-/** The descriptors of a {@link SandboxLink} in the child. `files` is the first of several. */
+/** The descriptor numbers of a {@link SandboxLink} in the child. Its `files` are numbered upwards from `files`. */
 export const SANDBOX_FDS = { info: 5, channel: 6, files: 7 } as const;
 
 /**
@@ -24,7 +24,10 @@ export interface SandboxLink {
   attend(info: Duplex, channel: Duplex, tree: ProcessTree): void;
 }
 
-/** Waits briefly, and returns whether the sandbox has ended. No process of a PID namespace outlives the first one. */
+/**
+ * Waits up to TAKE_DOWN_MS, and returns whether the sandbox has ended. It checks only the sandbox's first process,
+ * because no other process of a PID namespace outlives that one.
+ */
 export async function isTakenDown({ pid, start }: NonNullable<ProcessTree['init']>): Promise<boolean> {
   const until = performance.now() + TAKE_DOWN_MS;
   while (!hasProcessEnded(pid, start)) {

@@ -1,9 +1,10 @@
 /**
  * Measures a session directory and watches it while a program writes to it.
  *
- * Four bounds: the disk space of the whole session, the number of its entries, the size of any single file, and the
- * space that stays free on the disk for the host. A file counts with the larger of its length and its blocks on the
- * disk, so neither holes nor tiny files are free. Folders count too, and a pinned source counts like a copy.
+ * It enforces four limits: the disk space of the whole session, the number of its entries, the size of any single file,
+ * and the disk space that must stay free for the host. A file counts as its length or its allocated blocks, whichever
+ * is larger, so that neither sparse nor tiny files evade the quota. Folders count too, and a pinned source counts like
+ * a copy.
  */
 import { rm, rmdir } from 'node:fs/promises';
 import { removeTree, type TreeEntry } from '@reelhost/daemon/folder-tree';
@@ -15,7 +16,7 @@ import { probeWrite } from './write-probe.js';
 /** The bounds of one session. `fileBytes` is that of a single file. */
 export interface SessionBounds {
   readonly totalBytes: number;
-  /** True if no option raises `totalBytes`, so that the error suggests none. */
+  /** True if `totalBytes` is not configurable, so that the error does not suggest raising `--session-quota-bytes`. */
   readonly isTotalFixed?: boolean;
   readonly fileBytes: number;
   readonly entries: number;
@@ -23,8 +24,8 @@ export interface SessionBounds {
   readonly hostReserveBytes: number;
   readonly cache?: SourceCache | undefined;
   /**
-   * True if the folder is in the host's own state and not on a user's mount, so `checkRunning` may use synchronous
-   * calls.
+   * True if the folder belongs to the host's own state. `checkRunning` then uses synchronous calls, which would be
+   * unsafe on a user's mount because it may hang.
    */
   readonly isOwnFolder?: boolean;
   /** Called before each periodic check, which is skipped if this returns false. */
@@ -48,7 +49,8 @@ export { MAX_DEPTH };
 /** The shortest interval between two checks of a session while a program runs. */
 export const WATCH_MS = 500;
 /**
- * The fastest assumed write rates. The next check may wait as long as a program at these rates needs to reach a limit.
+ * The fastest rates at which a program is assumed to write bytes and create entries. The next check is delayed by the
+ * time that it would need at these rates to reach a limit, within WATCH_MS and MAX_WATCH_MS.
  */
 const FASTEST = { bytesPerMs: 4 * 2 ** 20, entriesPerMs: 50 };
 const MAX_WATCH_MS = 2_000;
@@ -95,14 +97,14 @@ export async function hostRoom(
   }
 }
 
-/** Whether the disk refuses one more MiB. */
+/** Whether a test write of 1 MiB into `root` fails because the disk is full, read-only or failing. */
 export async function refusesWrites(root: string): Promise<boolean> {
   return (await probeWrite(root)) !== undefined;
 }
 
 /**
- * Returns the error for a session that exceeds a limit, or undefined. `before` has the file sizes at the start, because
- * only a file that has grown can be too large.
+ * Returns the error for a session that exceeds a limit, or undefined. `before` holds the file sizes from before the
+ * program started, because the limit on a file's size applies only to files that have grown since.
  */
 export async function findBreach(
   root: string,
@@ -131,7 +133,8 @@ export async function checkRunning(
   // Measure again before failing, because XFS may have preallocated more blocks since the first measurement.
   if (roomBytes < 0 && isXfs) roomBytes += (await measure(root, bounds.entries)).preallocatedBytes - spareBytes;
   if (roomBytes < 0) return hostDiskFull(bounds.hostReserveBytes);
-  // Do not count the source cache as free here, because evicting it takes time.
+  // Compute how soon the program could reach a limit. The source cache does not count as free space here, because
+  // evicting it takes time.
   const freeNowBytes = freeBytes - bounds.hostReserveBytes;
   const bytesLeft = Math.min(freeNowBytes, bounds.totalBytes - usage.bytes, bounds.fileBytes - usage.largestBytes);
   const safeMs = Math.min(bytesLeft / FASTEST.bytesPerMs, (bounds.entries - usage.files.size) / FASTEST.entriesPerMs);
@@ -173,7 +176,8 @@ function tooManyEntries(overflow: 'entries' | 'depth', bounds: SessionBounds): T
 
 /** Removes new folders, and files that are new or larger than before, so that the session has space again. */
 export async function removeGrown(root: string, before: ReadonlyMap<string, number>): Promise<void> {
-  // Empty folders are removed in parallel, and the others one at a time, because each removal opens many descriptors.
+  // Empty folders are removed in parallel. The others are removed one at a time, because each `removeTree` opens many
+  // descriptors.
   let folders = Promise.resolve();
   const remove = async ({ path, at, stats }: TreeEntry): Promise<void> => {
     if (!stats.isDirectory()) {

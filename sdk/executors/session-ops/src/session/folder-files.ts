@@ -29,9 +29,12 @@ import {
   sessionNames,
 } from './session-path.js';
 
-/** A marker file at the top of a session while a download runs, so that ops need not search for partial files. */
+/**
+ * The name of a marker file that exists at the top of a session while a download runs. If it is absent, the next op
+ * need not search for partial files.
+ */
 const DOWNLOAD_MARKER = `${RESERVED_PREFIX}pending`;
-/** How far the length of a file on XFS is set ahead of its data. */
+/** The step in which {@link withoutPreallocation} extends a file on XFS. */
 const LENGTH_STEP_BYTES = 64 * 1024 ** 2;
 
 /** The bounds of a session's folder. */
@@ -114,7 +117,7 @@ export function folderFiles(folder: string, bounds: FolderBounds): FolderFiles {
     async target(path) {
       const name = sessionNames(path).join('/');
       const absolute = join(folder, name);
-      // A new file replaces the link to a pin, and is never written through it.
+      // Accept a path that holds a pin. The new file replaces the link, so the pinned content is never overwritten.
       const pin = await resolvePin(folder, path);
       const bytes = pin?.stats.size ?? (await resolveTarget(folder, path)).bytes;
       if (pin !== undefined) loosePins += 1;
@@ -148,7 +151,8 @@ export function folderFiles(folder: string, bounds: FolderBounds): FolderFiles {
 }
 
 /**
- * Removes what a killed executor left of its downloads. Any executor may get the next op, so each op calls this first.
+ * Removes the partial files and unused pins of a download whose executor was killed. It runs before every op except
+ * `close`, because any executor may get the session's next op.
  */
 export async function takeOverFolder(folder: string, maxFiles: number): Promise<void> {
   if (!exists(join(folder, DOWNLOAD_MARKER))) return;
@@ -157,15 +161,15 @@ export async function takeOverFolder(folder: string, maxFiles: number): Promise<
 }
 
 /**
- * Removes all partial files, and returns the remaining usage. Any partial file is abandoned, because a session runs one
- * op at a time, and ops may not use such names.
+ * Removes all partial files of downloads, and returns the remaining disk usage. None of them can still be needed,
+ * because a session runs one op at a time, and no op may name a file with {@link RESERVED_PREFIX}.
  */
 async function removePartials(folder: string, maxFiles: number): Promise<DiskUsage> {
   const usage = await measure(folder, maxFiles);
   const partials = [...usage.files.keys()].filter((path) => basename(path).startsWith(RESERVED_PREFIX));
   if (partials.length === 0) return usage;
-  // Remove the marker last, in case this executor is killed too. The scanned names are raw bytes, whereas `folder` is
-  // text.
+  // Remove the marker last, so that the next op repeats the cleanup if this executor is killed too. The paths are built
+  // as bytes, because the scanned names are raw bytes in latin1, whereas `folder` is UTF-8 text.
   for (const path of [...partials.filter((each) => each !== DOWNLOAD_MARKER), DOWNLOAD_MARKER]) {
     await removeTree(Buffer.concat([Buffer.from(`${folder}/`), Buffer.from(path, 'latin1')]));
   }
@@ -205,8 +209,9 @@ export async function newFile(path: string): Promise<IncomingFile> {
 }
 
 /**
- * Extends a file in steps ahead of its data. A write at the end of a file makes XFS reserve as much again, which counts
- * as used until the file is closed. A write into a hole takes only its own blocks.
+ * Wraps a file so that XFS preallocates no space for it. When a write extends a file, XFS reserves as much again as the
+ * file's size, which counts as used until the file is closed. So the wrapper first lengthens the file with `truncate`,
+ * and then writes into that hole, which takes only the written blocks.
  */
 function withoutPreallocation(file: FileHandle, plain: IncomingFile): IncomingFile {
   let [length, end] = [0, 0];

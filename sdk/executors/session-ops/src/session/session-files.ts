@@ -13,8 +13,8 @@ export interface SessionFiles {
   /** Returns a file for writing, and creates the folders above it. */
   target(path: unknown): Promise<TargetFile>;
   /**
-   * Returns the bytes left in the session's quota, and a function that returns the free disk space as `hostRoom` counts
-   * it.
+   * Returns the bytes left in the session's quota, and a function that returns the free disk space beyond the host's
+   * reserve; see `hostRoom`.
    */
   room(): Promise<{ quotaBytes: number; diskBytes(wantedBytes?: number): Promise<number> }>;
   /** Removes everything. */
@@ -30,14 +30,14 @@ export interface SourceFile {
 export interface TargetFile {
   /** The size of the existing file, or 0. */
   readonly bytes: number;
-  /** Begins a new file. It gets its name when it is complete. */
+  /** Creates a temporary file, which gets the target's name at `finish`. */
   create(): Promise<IncomingFile>;
   /**
-   * Like `create`, as a reflink of the first `bytes` of a file on the host. Undefined if the file system has no
-   * reflinks.
+   * Like `create`, but the new file is a reflink of the first `bytes` of the host's file at `path`. Resolves to
+   * undefined if that fails, as on a file system without reflinks.
    */
   clone?(path: string, bytes: number): Promise<(IncomingFile & Pick<OutgoingFile, 'read'>) | undefined>;
-  /** Begins a pin; see pins.ts. It is defined only if the executor's programs cannot alter a pin. */
+  /** Prepares a pin for the target's path; see pins.ts. Present only if the executor's programs cannot alter a pin. */
   pin?(): Promise<NewPin>;
 }
 

@@ -7,7 +7,7 @@ import { basename, dirname, isAbsolute, normalize } from 'node:path';
 import { PIN_FOLDER_SUFFIX, type Pin, pinAt } from '@reelhost/daemon/internal';
 import { TaskError, Workspace, type WorkspaceEntry } from '@reelhost/sdk';
 
-/** Temporary files of transfers begin with this; an op may not name them. */
+/** The name prefix of the temporary files of transfers. An op's paths may not contain a name that begins with it. */
 export const RESERVED_PREFIX = '.part-';
 
 /**
@@ -44,7 +44,8 @@ export async function resolveFile(root: string, path: unknown): Promise<Workspac
 }
 
 /**
- * Returns the pin behind a path, if it names a pinned source. The functions above reject such a path.
+ * Returns the pin at `path`, or undefined if there is none. Call it before the `resolve…` functions above, because they
+ * reject a pin's path.
  * @throws TaskError `invalid_path`
  */
 export async function resolvePin(root: string, path: unknown): Promise<Pin | undefined> {

@@ -9,7 +9,8 @@ export const WRITE_PROBE_BYTES = 1 << 20;
 const WRITE_ERRORS = ['ENOSPC', 'EDQUOT', 'EROFS', 'EIO'] as const;
 
 /**
- * Returns the error with which a full, read-only or failing disk rejects {@link WRITE_PROBE_BYTES} more, or undefined.
+ * Writes a test file of {@link WRITE_PROBE_BYTES} into `folder`. Returns the error code if the disk is full, read-only
+ * or failing, and undefined otherwise.
  */
 export async function probeWrite(folder: string): Promise<(typeof WRITE_ERRORS)[number] | undefined> {
   const path = join(folder, `${RESERVED_PREFIX}${randomUUID()}`);

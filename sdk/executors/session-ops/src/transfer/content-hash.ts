@@ -1,10 +1,10 @@
 /**
- * Computes the SHA-256 of a transfer in a worker thread, while this thread, the disk and the socket go on. Small
+ * Computes the SHA-256 of a transfer in a worker thread, so that hashing overlaps with disk and network I/O. Small
  * transfers are hashed in this thread, because starting the worker would cost more.
  *
- * Nothing is copied. The worker reads shared memory in place, and takes over other memory. That also saves this thread
- * the garbage collection: for a stream of 64 KiB buffers, the collector marked the executor's heap so often that it
- * cost 1.5 ms per MiB, more than the hash.
+ * Data is normally not copied: the worker reads shared memory in place, and other buffers are transferred to it. This
+ * thread then need not garbage-collect those buffers. For a stream of 64 KiB buffers, collecting them here cost 1.5 ms
+ * per MiB, more than the hash itself.
  *
  * The worker starts with the first large transfer and does not keep the process alive. If it cannot start or dies,
  * hashing fails with an error.
@@ -15,7 +15,7 @@ import type { Worker } from 'node:worker_threads';
 import { ownFile } from '../built-file.js';
 import { keepSource, startKeptThread } from '../kept-code.js';
 
-/** From this size on the worker thread hashes. */
+/** Transfers of at least this size are hashed in the worker thread. */
 export const WORKER_FROM_BYTES = 8 << 20;
 /**
  * A longer list of pieces is joined into one buffer first, because passing a piece to the worker costs about as much as
@@ -24,7 +24,7 @@ export const WORKER_FROM_BYTES = 8 << 20;
 const MAX_PIECES = 80;
 const THREAD = keepSource(() => readFileSync(new URL('../bundle-hash-worker.cjs', ownFile('transfer/hash-worker'))));
 
-/** Pieces are hashed in the order of the calls. */
+/** An incremental SHA-256. It hashes the pieces in the order of the calls to `update`. */
 export interface ContentHash {
   /**
    * Resolves when the pieces are hashed. Until then, shared memory must not change. Pieces in other memory may be
@@ -77,7 +77,7 @@ function byWorker(): ContentHash {
   streams.set(stream, waiting);
   const request = (order: HashOrder, given: ArrayBuffer[]): Promise<HashAnswer> =>
     new Promise((resolve, reject) => {
-      // The thread died between two messages, so no reply would come.
+      // Reject at once if the worker has died since the previous message, because no reply would come.
       if (streams.get(stream) !== waiting) return reject(new Error('the hash thread has ended'));
       waiting.push({ resolve, reject });
       thread.postMessage(order, given);

@@ -27,12 +27,15 @@ import { PartialFile } from './partial-file.js';
 import { redactUrl, TransferError } from './transfer-error.js';
 import { parseObjectUrl, type Transport } from './transport.js';
 
-/** Statuses with which a store may reject only If-None-Match, for example because that header was not signed. */
+/**
+ * Statuses that may mean only that the object store rejects If-None-Match, for example because that header was not
+ * signed. The request is then repeated without it.
+ */
 const MAY_REFUSE_CONDITION: ReadonlySet<number | undefined> = new Set([400, 403, 412, 501]);
 const ANSWERS_TO_RANGE: ReadonlySet<number> = new Set([200, 206, 416]);
 /**
- * How often to wait for another job's download of the same object that then leaves no cache entry, before downloading
- * without waiting.
+ * The maximum number of times to wait for another job's download of the same object. If none of those downloads leaves
+ * a cache entry, this job downloads the object itself.
  */
 const MAX_WAITS = 3;
 
@@ -191,14 +194,18 @@ class Download {
     return { writev, finish: () => file.finish(), close: () => file.close() };
   }
 
-  /** Begins a pin, or returns undefined if the session gets a file of its own. */
+  /**
+   * Prepares a pin for the object. Returns undefined if the object is too small or cannot be pinned, in which case the
+   * session gets a copy.
+   */
   async #newPin(bytes: number): Promise<NewPin | undefined> {
     return bytes < MIN_PINNED_BYTES ? undefined : this.request.target.pin?.().catch(() => undefined);
   }
 
   /**
-   * Waits for another job's download of the same object, and then uses its cache entry. The store has just answered
-   * this job's own request with a 200 and the same ETag.
+   * Waits for another job's download of the same object, and then uses its cache entry. `headers` are from the object
+   * store's 200 response to this job's own request, and must confirm the entry's ETag. Returns undefined if there is no
+   * usable entry.
    */
   async #follow(
     other: OtherDownload,
@@ -218,7 +225,8 @@ class Download {
 
   /**
    * Copies or pins a cache entry into the session. Returns undefined after a failure, so that the object is downloaded
-   * instead. If the cause lies outside the entry, as with a full disk, that download meets the error too.
+   * instead. An error that is not the entry's fault, such as a full disk, recurs in that download and is reported
+   * there.
    */
   async #copy(cached: CachedSource, headers: IncomingHttpHeaders): Promise<TransferResult | undefined> {
     const { target, signal, cache } = this.request;
@@ -257,7 +265,10 @@ class Download {
     }
   }
 
-  /** Drops what an earlier try has left, and claims the space for a whole object. */
+  /**
+   * Discards the partial file of an earlier try, checks that an object of `bytes` fits the limits and the disk, and
+   * registers that size so that later downloads leave space for it.
+   */
   async #admit(bytes: number | undefined): Promise<void> {
     await this.close();
     checkSize(bytes ?? 0, this.request);
@@ -319,8 +330,8 @@ class Download {
       if (claim === this.#claim) break;
     }
     const { cache, spareBytes } = this.request;
-    // With a cache, check twice. The cache evicts nothing if the download could not fit anyway, but it may fit once
-    // `spareBytes` has waited for freed space.
+    // With a cache, evict and check twice. The cache frees nothing for a download that seems too large even after
+    // all evictions. `spareBytes` then waits until removed files show as free space, so the second pass may succeed.
     for (let pass = cache === undefined ? 1 : 0; pass < 2; pass += 1) {
       await cache?.makeRoom(comingBytes);
       if (((await spareBytes?.(comingBytes)) ?? Number.POSITIVE_INFINITY) >= comingBytes) return;
@@ -332,7 +343,8 @@ class Download {
 }
 
 /**
- * Waits for `work` or an abort, because a flush of the file system can take seconds, and a cancel must not wait for it.
+ * Waits for `work`, but rejects as soon as `signal` aborts. The check for disk space may flush the file system, which
+ * can take seconds, and a cancellation must not wait for that.
  */
 function unlessAborted(work: Promise<void>, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
