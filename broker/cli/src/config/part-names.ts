@@ -12,7 +12,7 @@ export type PartTest = (name: string) => boolean;
 
 /**
  * Maps the components that run queued commands and offered tasks to their executor names at the broker. These
- * components have no table of their own in the configuration.
+ * components have no `[[task]]` or `[[executor]]` of their own in the configuration.
  */
 const IMPLIED_EXECUTORS: ReadonlyMap<string, string> = new Map([
   [COMMAND_PARTS.plain, `task:${COMMAND_TASKS.plain}`],

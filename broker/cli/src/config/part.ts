@@ -48,8 +48,8 @@ export interface PartPlan {
   /** The rules that the broker enforces for this executor. A change needs no restart. */
   readonly rules?: ExecutorPolicy;
   /**
-   * A second path to the executor's socket, in the login's runtime directory, which a logout removes. Built-in
-   * executors have no such path.
+   * A second path to the executor's socket, in the login's runtime directory, which a logout removes. Only an
+   * `[[executor]]` with a `command` can have one.
    */
   readonly loginSocket?: string;
   /** The variables that `pass_env` and `allow_env` name. */

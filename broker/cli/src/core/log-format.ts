@@ -87,7 +87,7 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
     const what = op === undefined ? `job ${short(jobId)}` : `job ${short(jobId)}: ${op}`;
     if (level >= WARN) return `${what} failed: ${reason ?? code}`;
     if (code === 'cancelled') return `${what}: ${reason}`;
-    // Show no line for each successful op, because a gateway's job has many. Only a whole job's success gets one.
+    // Report the success of a whole job only, not of its ops, because a gateway's job has many ops.
     return op === undefined && code === 'ok' ? `${what} is done after ${seconds(ms)}` : null;
   },
 };
@@ -157,9 +157,9 @@ function detailOf(event: LoggedEvent): string | undefined {
 }
 
 /**
- * Returns the text to show for a log event, or null to hide the event. An event with a sentence in `SENTENCES` is
- * always shown. Any other is shown only if its level is at least `shownFrom`, as its component's name followed by its
- * message, its text from `DETAILS` or its raw fields.
+ * Returns the text to show for a log event, or null to hide the event. If `SENTENCES` returns a sentence for the
+ * event, that is always shown. Any other event is shown only if its level is at least `shownFrom`, as its component's
+ * name followed by its message, its text from `DETAILS` or its raw fields.
  */
 export function sentenceOf(event: LoggedEvent, shownFrom: number): string | null {
   const sentence = Object.hasOwn(SENTENCES, event.event) ? SENTENCES[event.event] : undefined;

@@ -1,7 +1,7 @@
 /**
  * Finds the shell that started this command. The broker uses the shell's pid to tell why a step was stopped. A step
- * that its script ran as a background server runs again in the next attempt, but one that `timeout` stopped is
- * replayed.
+ * that its script ran as a background server runs again in the next attempt, but one that `timeout` stopped
+ * counts as a failure, which is replayed if the script continued after it.
  */
 import { programName } from '@reelhost/daemon/processes';
 

@@ -216,8 +216,8 @@ async function reachExecutor(attempt: Attempt, { client, lost }: Connection): Pr
   // wait endless.
   const isAwaited = (part: UpPartStatus): boolean => isProbing(part) && part.since < lateAt;
   while (needsExecutorNow(attempt)) {
-    // Check the deadline before the requests below, not after them. The executor's retry may clear its fault only after
-    // the deadline, and the loop must then run once more instead of failing.
+    // Check the deadline before the requests below, not after them. If a slow retry by the executor clears its fault
+    // after the deadline, the loop must run once more instead of failing.
     const turnAt = Date.now();
     const isLate = turnAt > lateAt;
     const state = await Promise.race([canRun(client), lost]);

@@ -11,8 +11,8 @@ import { entryOf } from '../jobs/history.js';
 import { readSteps } from './steps.js';
 
 /**
- * The fields of a step's request that are compared with its earlier run. The values of `--env` and the content of
- * `--stdin` are left out, because the host does not keep them after the step has succeeded.
+ * The fields of a step's request that `describeChange` compares. The values of `--env` and the content of `--stdin`
+ * also define a step, but are left out here because the host does not keep them after the step has succeeded.
  */
 export interface StepWork {
   readonly task: string;
