@@ -10,7 +10,7 @@ export function nearest(word: string, candidates: readonly string[]): string | u
   return best?.candidate;
 }
 
-/** Returns the Levenshtein distance, or infinity without computing it if `a` is more than twice as long as `b`. */
+/** Returns the Levenshtein distance, or infinity if `a` is over twice as long as `b` and so cannot be a typo of it. */
 function distanceOf(a: string, b: string): number {
   if (Math.abs(a.length - b.length) > b.length) return Number.POSITIVE_INFINITY;
   let above = Array.from({ length: b.length + 1 }, (_, at) => at);

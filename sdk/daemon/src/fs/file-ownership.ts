@@ -7,7 +7,8 @@ import { Refusal } from '../process/refusal.js';
 /**
  * Opens a file, checks that it belongs to this user or root and that other users cannot write it, and passes its
  * descriptor to `read`. Closes the file afterwards.
- * @param isSecret also requires that other users cannot read the file
+ * @param isSecret also requires that other users cannot read the file. If root owns it and this user is not root, its
+ *   group may read it
  * @throws Refusal `file_forbidden`, or the error of the file system
  */
 export function withOwnedFile(

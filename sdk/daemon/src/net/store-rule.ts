@@ -102,8 +102,8 @@ const PUBLIC_IPV6 = range('2000::/3');
 const LOCAL_NAME = /^[^.]*$|\.(?:localhost|local|lan|internal|home\.arpa|localdomain|home|corp|intranet|private)$/;
 
 /**
- * Returns the networks of this computer's interfaces. The rule treats them as private, because machines on a home
- * network often have public IPv6 addresses.
+ * Returns the networks of this computer's interfaces. {@link mayConnect} treats them as private, because machines on a
+ * home network often have public IPv6 addresses.
  */
 export function ownNetworks(): StoreRule['ownNetworks'] {
   return Object.values(networkInterfaces())

@@ -13,8 +13,8 @@ export interface FirstCalls {
    */
   readonly sent: readonly string[];
   /**
-   * The calls that sent a file and were not yet followed by another kind of op. They do not count as first calls,
-   * because a program that continues its earlier run may begin by sending these files again.
+   * The calls that sent a file and were not yet followed by another kind of op. Except for `first`, they do not count
+   * as first calls, because a program that continues its earlier run may begin by sending these files again.
    */
   readonly justSent: readonly string[];
 }

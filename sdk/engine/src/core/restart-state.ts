@@ -10,7 +10,7 @@ import { type FirstCalls, NO_CALLS } from './first-calls.js';
  * - `undecided`: the run has no job yet, and has not read the log.
  * - `fresh`: every op runs, and is logged first.
  * - `repeating`: every step so far has matched a step of the earlier run, and has returned that step's result.
- * - `overtaking`: the run has sent the first op that is not in the log. It becomes `fresh` once a step has finished.
+ * - `overtaking`: the run has sent an op beyond the earlier run's last one. It becomes `fresh` once a step finishes.
  * - `continuing`: the program needs the earlier run's files, but is not in that run's session. Ops run unlogged.
  * - `inSession`: like `continuing`, but the run has taken over that session. This mode never changes.
  */
