@@ -35,7 +35,7 @@ export interface ExecutorOptions {
    */
   readonly maxConcurrency?: number | undefined;
   readonly mode?: 'worker' | 'embedded' | undefined;
-  /** Name and version for `status`. */
+  /** The name and version of the executor's software, which `reelhost status` shows. */
   readonly software?: string | undefined;
   /** How long a handler may take to end after its abort signal; default 10,000. Then `onStuck` applies. */
   readonly abortGraceMs?: number | undefined;
@@ -57,7 +57,10 @@ export interface ExecutorOptions {
   readonly ops?: SessionOps | undefined;
 }
 
-/** `idle` before `start`, `connecting` while there is no registration, `ready`, `stopping`, `stopped`. */
+/**
+ * The state of an executor. It is `idle` before `start`, `connecting` while it is not registered with a broker, and
+ * `ready` while it is. After `stop` it is `stopping`, and then `stopped`.
+ */
 export type ExecutorState = 'idle' | 'connecting' | 'ready' | 'stopping' | 'stopped';
 
 /** A process that runs tasks for a broker. */
@@ -71,16 +74,18 @@ export interface Executor {
    */
   readonly terms: ConnectionTerms;
   /**
-   * Starts, and resolves when the executor has stopped. SIGTERM and SIGINT stop it, and a second signal ends the grace
-   * period. If standard input is a pipe or a socket, its end stops the executor too, because the parent is gone.
+   * Starts the executor, and resolves when it has stopped. SIGTERM and SIGINT stop it, and a second signal ends the
+   * grace period. If standard input is a pipe or a socket, the executor also stops when that input ends, because this
+   * means that its parent process is gone.
    */
   run(): Promise<void>;
   /** Connects, and resolves after the first registration or `stop`. It waits for a broker that is not there yet. */
   start(): Promise<void>;
   /**
-   * Takes no more jobs, gives running ones `graceMs` (default `stopGraceMs`) and then their abort signal, delivers
-   * reports and disconnects within 4 s more. A job that does not end in time is interrupted, not failed: if it is
-   * idempotent, it runs again. A handler must not await this, because it would wait for its own job.
+   * Stops the executor. It takes no more jobs, lets running ones go on for `graceMs` (default `stopGraceMs`), and then
+   * fires their abort signals. Within another 4 s it delivers the jobs' reports and disconnects. A job that does not
+   * end in time is interrupted, not failed: if it is idempotent, it runs again. A handler must not await this, because
+   * it would wait for its own job.
    */
   stop(options?: { readonly graceMs?: number | undefined }): Promise<void>;
   /** Adds or replaces a task; jobs already running are not touched. */

@@ -1,4 +1,7 @@
-/** Reads a connection's limits and features from `hello_ok`, for brokers with and without the extension. */
+/**
+ * Reads a connection's limits and features from `hello_ok`, whether or not the broker speaks `reelhost.1`, our
+ * extension of Tay's protocol.
+ */
 import {
   type Envelope,
   EXTENSION,
@@ -14,7 +17,7 @@ import {
 
 /** What the broker has announced in its handshake, such as its version and limits. */
 export interface ConnectionTerms {
-  /** Whether the broker speaks `reelhost.1` here. */
+  /** Whether this connection uses `reelhost.1`, the extension of Tay's protocol. */
   readonly extension: boolean;
   /** The broker's version, or undefined for other makers' brokers. */
   readonly brokerVersion: string | undefined;
@@ -37,9 +40,15 @@ export interface ConnectionTerms {
   readonly hostReserveBytes: number;
   /** How much of a job's output the host keeps; undefined where it keeps none. */
   readonly maxOutputBytes?: number | undefined;
-  /** Whether a report may say that work of its job still runs. */
+  /**
+   * Whether the broker accepts an early report (`working: true`), which gives a job's outcome while some of the job's
+   * work, such as a program, still runs.
+   */
   readonly acceptsWorking?: boolean | undefined;
-  /** The executions in `hello.resume` that the broker still wants. Undefined for a broker without `reelhost.1`. */
+  /**
+   * The ids of the executions in `hello.resume` whose reports the broker still wants. The executor stops the others.
+   * Undefined for a broker without `reelhost.1`.
+   */
   readonly wanted: ReadonlySet<string> | undefined;
 }
 

@@ -23,7 +23,7 @@ export function hostSettings(): HostSettings {
     REELHOST_KEEP_DAEMONS: keepDaemons,
   } = process.env;
   return {
-    // The limit leaves space for a suffix in the 128 bytes of a runtime id.
+    // Accept at most 120 bytes, because the name, perhaps with a suffix, becomes a runtime id of at most 128 bytes.
     name: name !== '' && Buffer.byteLength(name) <= 120 ? name : undefined,
     stopGraceMs: /^\d{1,9}$/.test(grace) ? Math.min(Number(grace), MAX_GRACE_MS) : undefined,
     logsJson: format === 'json',

@@ -1,6 +1,7 @@
 /**
- * Ends a job as interrupted before its executor's grace period is over. At a shutdown, a service manager signals the
- * job's programs together with their executor, so a program that exits then does not show that the job has failed.
+ * Ends a job as interrupted, not failed, if a shutdown may have ended one of its programs. A service manager signals
+ * the programs together with their executor, so they may exit through no fault of the job before the executor's grace
+ * period is over.
  */
 import { basename } from 'node:path';
 
@@ -32,7 +33,7 @@ export function endedByStopSignal(program: string, { exitCode, signal }: Program
 
 /**
  * If the job's executor is stopping, interrupts the job, which fires `jobSignal`.
- * @returns whether the executor is stopping
+ * @returns whether the executor is stopping and the job's handler still runs
  */
 export async function interruptIfStopping(jobSignal: AbortSignal, when: InterruptWhen = 'now'): Promise<boolean> {
   // Node may report a child's exit before a signal that this process has received at the same moment.

@@ -7,13 +7,16 @@ import { LatestValues } from './latest-values.js';
 /** The reply to a cancel. */
 export interface CancelReply {
   readonly job: JobInfo | undefined;
-  /** Whether the executor had reported the end of the job before the reply. Undefined without the extension. */
+  /**
+   * Whether the executor had reported the end of the job before the reply. Undefined if the broker lacks the extension
+   * `reelhost.1`.
+   */
   readonly stopped: boolean | undefined;
 }
 
 /** A producer's handle to one job. */
 export interface JobHandle {
-  /** For a replayed step, the id of the job that an earlier attempt made. */
+  /** The job's id. For a replayed step, it is the id that the step had in an earlier attempt of its parent job. */
   readonly jobId: string;
   /** The job as it was when the broker accepted it. Undefined for a handle from `attach`. */
   readonly job: JobInfo | undefined;
@@ -31,7 +34,8 @@ export interface JobHandle {
 }
 
 /**
- * The key of a handle's watched job. It is a symbol, because a getter cannot read a private field through a `Proxy`.
+ * The key under which a handle stores its `WatchedJob`. A private field would not work, because the getter of `outcome`
+ * could not read it if a program wraps the handle in a `Proxy`.
  */
 const WATCHED = Symbol('watched');
 

@@ -20,7 +20,7 @@ const REFUSAL_PAUSE_MS = 10;
 /** What a call of `run` rejects with when its job has ended first. */
 class JobEnded extends TaskError {}
 
-/** The calls of `run` of one job. */
+/** Tracks the programs that one job's handler has started with `context.run`. */
 export class JobPrograms {
   /**
    * The controller of the handler's abort signal. After the handler has failed, the signal fires only when a program
@@ -41,7 +41,10 @@ export class JobPrograms {
     this.#warn = warn;
   }
 
-  /** Calls `start` with the signal that ends the program. */
+  /**
+   * Starts a program by calling `start` with an abort signal that ends it, and tracks the program until it is gone.
+   * After `close`, that signal has already fired, so the program does not start.
+   */
   run(
     program: string,
     keepDaemons: boolean,
@@ -55,7 +58,8 @@ export class JobPrograms {
       return refusal;
     }
     const result = start(signal);
-    // The caller gets a separate promise, because the rejection handler below would hide a forgotten `await` from Node.
+    // Return a separate promise to the caller. The rejection handler below marks `result` as handled, so Node would not
+    // report its rejection if the caller forgot to await it.
     const returned = result.then();
     const gone: Promise<void> = result.then(
       () => void this.#running.delete(gone),
@@ -106,9 +110,9 @@ export class JobPrograms {
   }
 
   /**
-   * Refuses to start a program, and returns an abort signal that has fired. If a later attempt of the job has begun,
-   * the first refusals use a separate signal. Firing the handler's own signal could trigger a cleanup that removes the
-   * later attempt's files.
+   * Refuses to start a program, and returns an abort signal that has fired. Normally it fires and returns the handler's
+   * own signal. If a later attempt of the job has begun, the refusals before number `REFUSALS_PER_PAUSE` return a
+   * separate signal, because the handler's could trigger a cleanup that removes the later attempt's files.
    */
   #refuse(name: string): AbortSignal {
     const { signal } = this.#controller;

@@ -52,7 +52,7 @@ export class JobWatches {
     for (const jobId of [...this.#jobs.keys()]) this.fail(jobId, error);
   }
 
-  /** The broker pushed an outcome or progress. */
+  /** Passes an outcome or progress that the broker has pushed to the job's handles. An outcome ends the watch. */
   pushed(push: Extract<Push, { type: 'job_settled' | 'job_progress' }>): void {
     const job = this.#jobs.get(push.job_id);
     if (push.type === 'job_progress') {
@@ -84,7 +84,9 @@ export class JobWatches {
     }
   }
 
-  /** Starts to poll a broker that pushes nothing, unless a poll is running. */
+  /**
+   * Starts to poll for a job's outcome if the broker does not push outcomes, unless the job is already being polled.
+   */
   poll(jobId: string): void {
     const job = this.#jobs.get(jobId);
     if (job === undefined || job.polled || this.#connection.terms.extension) return;

@@ -30,10 +30,7 @@ import {
 import { Outbox, type Outgoing } from './core/outbox.js';
 import { BrokerError } from './errors.js';
 
-/**
- * Receives the events of a link. The link calls these methods from the event loop, never from inside a call of the
- * owner.
- */
+/** The executor or client that uses a link, and receives its events. `Link.stop` calls `end` synchronously. */
 export interface LinkOwner {
   /** The socket is open: send hello. */
   greet(): void;
@@ -67,12 +64,12 @@ export class Link {
     this.#timing = timing;
   }
 
-  /** The phase of the machine. */
+  /** The phase of the connection's state machine. */
   get phase(): LinkState['phase'] {
     return this.#state.phase;
   }
 
-  /** Feeds the machine and performs its effects. */
+  /** Passes an input to the connection's state machine, and performs the resulting effects. */
   input(input: LinkInput): void {
     const [state, effects] = stepLink(this.#state, input, Math.random(), this.#timing);
     this.#state = state;

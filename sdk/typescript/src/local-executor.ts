@@ -122,7 +122,7 @@ export class LocalExecutor implements Executor, LinkOwner {
 
   async run(): Promise<void> {
     await runWithProcess(this, this.#event);
-    // A handler that ignores its abort signal must not keep the process alive.
+    // Force an exit soon if a handler has ignored its abort signal, because it could keep the process alive.
     if (this.#runs.abandoned > 0 || this.#runs.table.running > 0)
       setTimeout(() => process.exit(), LEAVE_WITHIN_MS).unref();
   }
@@ -191,7 +191,7 @@ export class LocalExecutor implements Executor, LinkOwner {
     const { tasks, limits } = this.#runs;
     this.#sendTaskKeys('unregister_tasks', [key]);
     // After removing the last task, register an empty list. Otherwise the broker would assume that the executor is
-    // stopping, and keep its ops reserved for it.
+    // stopping, and would make the jobs of the ops that it had declared wait for it to return.
     if (tasks.size === 0 && limits.extension)
       this.#link.send(encode('register_tasks', this.#requestId(), { tasks: [] }));
   }

@@ -1,6 +1,6 @@
 /**
- * Lets a process exit after its executor has stopped, although it has open clients. They stay usable for cleanup code,
- * and keep the process alive only while somebody waits for one.
+ * Lets a process exit after its executor has stopped, even if it still has open broker clients. The clients stay usable
+ * for cleanup code, and keep the process alive only while the program waits for a message from the broker.
  */
 
 /** A client that is connected, or reconnects. */

@@ -6,7 +6,10 @@ import type { OutcomeFetcher } from './dependency.js';
 /** The connect timeout, which is long enough for a restart of the broker. */
 const CONNECT_WITHIN_MS = 30_000;
 
-/** Fetches one outcome at a time, so that an executor takes one more connection at most. */
+/**
+ * Returns a function that fetches outcomes one at a time. Each fetch opens its own connection to the broker, so an
+ * executor has at most one such connection.
+ */
 export function outcomeFetcher(socketPath: string | undefined): OutcomeFetcher {
   let last: Promise<unknown> = Promise.resolve();
   return (jobId, signal) => {

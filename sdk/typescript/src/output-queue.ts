@@ -1,7 +1,9 @@
 /**
  * Buffers the output of one execution on its way to the broker. One batch is in flight at a time, and what is printed
- * meanwhile forms the next. Chunks stay until the broker has accepted them, so a reconnect loses nothing. A handler
- * never waits: over the limit the middle is dropped, and the offsets show the broker the gap.
+ * meanwhile forms the next. Chunks stay until the broker has accepted them, so a reconnect loses nothing.
+ *
+ * Printing never blocks a handler. If the unsent output exceeds `MAX_UNSENT_BYTES`, chunks are dropped from its middle,
+ * and the broker detects the gap from the offsets of the remaining chunks.
  */
 
 export type OutputStream = 'stdout' | 'stderr';

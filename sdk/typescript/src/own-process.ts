@@ -39,7 +39,7 @@ export function guardEnvironment(): { REELHOST_OWNER: string } {
  */
 export function nextProgramMarker(keepDaemons: boolean): string {
   programs += 1;
-  // Prefix a daemon's marker, so that the daemon blocks no resources. The broker keeps a dead executor's resources
-  // reserved while the marker of any process begins with that executor's id.
+  // With `keepDaemons`, prefix the marker, so that a surviving daemon blocks no resources. The broker keeps a dead
+  // executor's resources reserved while the marker of any process begins with that executor's id.
   return `${keepDaemons ? 'daemon:' : ''}${ownInstanceId()}:${programs}:`;
 }

@@ -43,23 +43,24 @@ export async function runWithProcess(executor: Executor, event: EventListener): 
   // Watch standard input only in the main thread, because a worker thread's `process.stdin` is a separate, empty
   // stream.
   const isWatched = process.getBuiltinModule('node:worker_threads').isMainThread && (isHandedOver || isPipe(0));
-  // Hand standard input over to a shell only under `reelhost up`, because elsewhere the program may want to read it.
-  // Also keep it if the program has already begun to read.
+  // Replace standard input with /dev/null only under `reelhost up`, because elsewhere the program may want to read it.
+  // Do not replace it if the program has already begun to read it.
   if (isWatched && hostSettings().name !== undefined && process.stdin.readableFlowing === null) handOverStdin();
   process.on('SIGTERM', stop).on('SIGINT', stop);
-  // Ignore SIGHUP under `up`, where there is no terminal to lose. systemd sends it along with SIGTERM, and it would
-  // turn the stop into a crash.
+  // Ignore SIGHUP under `reelhost up`, where the executor has no terminal that could hang up. systemd sends SIGHUP
+  // along with SIGTERM, and it would kill the process in the middle of its graceful stop.
   const ignore = (): void => undefined;
   if (hostSettings().name !== undefined) process.on('SIGHUP', ignore);
   if (isWatched) {
     process.stdin.on('end', parentGone).on('error', parentGone).resume();
-    // The type of stdin does not know that a pipe has unref().
+    // Call `unref()` if the stream has it, so that watching standard input does not keep the process alive.
     (process.stdin as unknown as { unref?: () => void }).unref?.();
   }
   try {
     executor.start().catch(() => undefined);
     await executor.finished;
-    // Log the reason last, because `reelhost status` shows the last line of an executor that has exited.
+    // Log last that the end of standard input caused the stop, because `reelhost status` shows the last line of an
+    // executor that has exited.
     if (isStoppedByInput) event('executor.input_ended', {});
   } finally {
     process.off('SIGTERM', stop).off('SIGINT', stop).off('SIGHUP', ignore);

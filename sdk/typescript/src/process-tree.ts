@@ -20,8 +20,9 @@ export class ProcessTree {
   readonly #ownGroups: Set<number>;
 
   /**
-   * The leader of the process group `group` must also lead a Unix session. With `keepDaemons`, a process outside the
-   * group counts only if it descends from the group and is still in that session.
+   * @param group the program's process group, whose leader must also lead a Unix session
+   * @param keepDaemons if true, a process outside the group belongs to the tree only if it descends from the group and
+   * is still in that session
    */
   constructor(group: number, marker: string, keepDaemons = false) {
     this.#group = group;
@@ -43,8 +44,8 @@ export class ProcessTree {
   async wait(isOver: () => boolean): Promise<string[]> {
     for (let wasEmpty = false; ; await wait(wasEmpty ? 1 : POLL_INTERVAL_MS)) {
       const names = [...new Set(this.#members().map(({ name }) => name))];
-      // Require two empty scans in a row, because a process shows no environment for a moment while it starts a
-      // program.
+      // Require two empty scans in a row, because one scan can miss a process: during its `exec`, its environment, and
+      // so its marker, is briefly unreadable.
       if (names.length === 0 ? wasEmpty : isOver()) return names.slice(0, MAX_NAMES_SHOWN);
       wasEmpty = names.length === 0;
     }
@@ -55,7 +56,8 @@ export class ProcessTree {
     const until = performance.now() + KILL_WITHIN_MS;
     for (let dying = this.send('SIGKILL'); dying.length > 0 && performance.now() < until; ) {
       await wait(POLL_INTERVAL_MS);
-      // Track killed processes by pid, because a dying process has no environment any more but may still hold a GPU.
+      // Track killed processes by pid, because a dying process may still hold a GPU after it has lost its environment,
+      // and with it the marker by which `send` finds it.
       const living = new Set(listProcesses()?.map(({ pid }) => pid));
       dying = [...new Set([...dying.filter((pid) => living.has(pid)), ...this.send('SIGKILL')])];
     }
@@ -82,7 +84,7 @@ export class ProcessTree {
 
   #wholeGroup(): ListedProcess[] {
     const group = this.#group;
-    // macOS answers EPERM for a group of zombies.
+    // Treat any error as an empty group, because macOS fails with EPERM if the group has only zombies.
     if (!orElse(() => process.kill(-group, 0), false)) return [];
     return [{ pid: -group, group, name: `process group ${group}`, hasVariable: () => false }];
   }

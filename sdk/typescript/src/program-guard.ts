@@ -1,8 +1,8 @@
 /**
  * Runs the guard of the built-in executors, whose cleanup needs JavaScript because it also removes containers. The
- * guard is a process in a session of its own. It reads each process group from its standard input, and kills the
- * remaining groups when that input ends. If the guard cannot be started, programs run without it. `run` uses
- * shell-guard.ts instead.
+ * guard is a process in its own Unix session. It reads from its standard input which process groups have started and
+ * ended, and kills those that remain when that input ends. If the guard cannot be started, programs run without it. A
+ * handler's `context.run` uses shell-guard.ts instead.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';

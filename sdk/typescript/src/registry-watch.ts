@@ -1,4 +1,7 @@
-/** Follows the connected executors: one request per connection, then a push after every change. */
+/**
+ * Follows the registry, which is the broker's list of connected executors. The client subscribes once per connection,
+ * and the broker then pushes the list after every change.
+ */
 import { EXTENSION } from '@reelhost/protocol';
 import type { ClientConnection } from './client-connection.js';
 import { type RuntimeInfo, readRuntimes } from './client-views.js';
@@ -23,7 +26,7 @@ export class RegistryWatch {
     return this.#values?.watched === true;
   }
 
-  /** Starts to follow. Returns the stream that all readers share. */
+  /** Subscribes to the registry on the first call. Returns the stream of executor lists, which all readers share. */
   begin(): AsyncIterable<RuntimeInfo[]> {
     if (this.#values === undefined) {
       this.#values = new LatestValues<RuntimeInfo[]>();

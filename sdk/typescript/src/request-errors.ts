@@ -22,7 +22,7 @@ export function sendError(text: string, { maxFrameBytes, extension }: Connection
   return new BrokerError('value_limit', message);
 }
 
-/** The error for a reply that is a refusal, or that names another job than `jobId`. */
+/** Returns an error if the broker has refused the request, or if its reply names a job other than `jobId`. */
 export function replyError(reply: Envelope, jobId: string | undefined): BrokerError | undefined {
   if (reply.type === 'error') return refusal(reply);
   if (jobId === undefined) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Runs a handler once, and manages its abort signal, its time limit, its progress and its final report. A run ends
- * exactly once, even if the handler throws a string, returns a value that is not JSON, or never ends.
+ * Runs a handler once, and manages its abort signal, its time limit, its progress and its final report. A run ends only
+ * once, even if the handler throws a string, returns a value that is not JSON, or returns after it was abandoned.
  */
 
 import {
@@ -54,8 +54,9 @@ export interface RunHooks {
 }
 
 /**
- * How long a handler may take to end when the executor stops, in milliseconds. `reelhost up` kills an executor 5 s
- * after its grace period. This time and the wait for the broker's last replies must fit into those 5 s.
+ * How long a handler may take to end after its abort signal when the executor stops, in milliseconds. `reelhost up`
+ * kills an executor 5 s after the stop's grace period, so this limit plus the wait for the broker to accept the last
+ * reports must stay below 5 s.
  */
 export const STOPPING_GRACE_MS = 3_000;
 /** How long the programs of a handler that has failed may go on: enough for a cleanup that it has not awaited. */
@@ -131,7 +132,8 @@ export class Run {
     this.#handlerEnd = report.type;
     if (this.#cause === undefined) this.#outcome = report;
     if (this.#programs !== undefined) {
-      // A program that was not awaited may still be writing the result.
+      // If the job holds resources, wait briefly for the programs that the handler has not awaited, because they may
+      // still be writing the result.
       if (this.#hasSucceeded()) await this.#programs.leave(holdsResources(this.#order) ? LEFTOVER_GRACE_MS : 0);
       // End the job's programs before reporting a failure, so that they no longer run when a retry or cleanup starts.
       // Check for success again, because the job may have been cancelled during the wait above.
@@ -186,8 +188,8 @@ export class Run {
   abort(cause: AbortCause): void {
     if (this.#cause !== undefined || this.#ended) return;
     if (!this.#isDecided && cause !== 'not_wanted') this.#decide();
-    // Once the handler has succeeded, ignore a timeout or an unwanted report, because its programs may be meant to keep
-    // running.
+    // Once the handler has succeeded, do not abort for a timeout or because the broker no longer wants the report. An
+    // abort would end the job's programs, which the handler may have left running on purpose.
     if (this.#hasSucceeded() && (cause === 'timeout' || cause === 'not_wanted')) return;
     this.#cause = cause;
     const [code, message] = REASONS[cause];
@@ -294,7 +296,8 @@ export class Run {
   }
 
   /**
-   * Tells the broker after a reconnect whether the job is still suspended, because the job could otherwise time out.
+   * Tells the broker after a reconnect whether the job is still suspended. The broker may have missed the suspension,
+   * and would then count the suspended time towards the job's timeout.
    */
   repeatHold(): void {
     // Send an early outcome again too, because it may have been lost with the connection.

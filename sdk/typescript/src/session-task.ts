@@ -6,7 +6,10 @@ import { type JsonObject, readSessionOrder, type SessionOrder } from '@reelhost/
 import { TaskError } from './errors.js';
 import { type TaskDefinition, type TaskHandler, taskDefinition } from './task-definition.js';
 
-/** An op: its handler gets the arguments of the op alone, and returns an object. */
+/**
+ * The implementation of one op. Its handler receives only the op's own arguments (`args.args` of the job), and returns
+ * an object.
+ */
 export type SessionOp = TaskHandler | TaskDefinition;
 
 /** The ops of each job type, e.g. `{ 'video.compile': { waveform } }`. */

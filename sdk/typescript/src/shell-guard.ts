@@ -69,7 +69,7 @@ done
 `;
 
 export interface ShellGuard {
-  /** Names the process group of the program, which is also its session. Call it once. */
+  /** Sends the guard the id of the program's process group, which is also the id of its Unix session. Call it once. */
   watch(group: number, keepDaemons: boolean): void;
   /** Ends the guard, without any effect on the program. */
   stop(): void;
@@ -92,7 +92,7 @@ export function startGuard(marker: string): ShellGuard {
   });
   shell.on('error', () => undefined).unref();
   if (shell.pid === undefined) return { watch() {}, stop() {} };
-  // Bun's pipes have no unref().
+  // Call `unref()` only if it exists, because Bun's pipes lack it.
   (shell.stdin as Socket).on('error', () => undefined).unref?.();
   return {
     watch: (group, keepDaemons) => void shell.stdin.write(`${group}${keepDaemons ? ` ${group}` : ''}\n`),

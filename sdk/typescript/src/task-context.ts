@@ -34,7 +34,10 @@ export interface TaskContext {
    * only for a task with the attribute `knowsPins`.
    */
   readonly mayPin?: boolean | undefined;
-  /** Set for a step of another job: what it inherits from that job, as the broker has sent it. */
+  /**
+   * Set if the job is a step of another job: the rules that apply to it, such as its output limit and the CPU priority
+   * that it inherits. It is the unchanged `step_rules` of the broker's `execute` message.
+   */
   readonly stepRules?: Execute['step_rules'];
   /** The submitter's umask, if it sent one. */
   readonly umask?: number | undefined;
@@ -42,7 +45,10 @@ export interface TaskContext {
   readonly isForeign?: boolean | undefined;
   /** The units that the job holds, for each resource that names its units: `{ gpu: ['1'] }`. */
   readonly units?: Readonly<Record<string, readonly string[]>> | undefined;
-  /** The jobs of the option `after`, in its order. @throws TaskError if the broker is older than 0.3.0 */
+  /**
+   * The job's dependencies, in the order in which its submitter listed them in the option `after`.
+   * @throws TaskError if the broker is older than 0.3.0
+   */
   readonly after?: readonly Dependency[] | undefined;
   readonly log: JobLog;
   readonly sessionId?: string;
@@ -56,8 +62,8 @@ export interface TaskContext {
   /** The broker's version and limits when the job started. */
   readonly terms: ConnectionTerms;
   /**
-   * Fires when the work must stop, also when a failed job ends its programs. The reason is a `TaskError` with code
-   * `cancelled` or `timeout`.
+   * Fires when the handler must stop its work. It also fires after the handler has failed, if a program that it has
+   * left running must be ended. The signal's reason is a `TaskError` with code `cancelled` or `timeout`.
    */
   readonly signal: AbortSignal;
   /** Why the work must stop, or undefined. */
@@ -65,15 +71,16 @@ export interface TaskContext {
   /** Reports progress to watchers. At most ten reports a second are sent, always the latest. */
   progress(report: ProgressReport): void;
   /**
-   * Runs a program, without a shell. It ends with the job, and so does everything that it has started. Its standard
-   * error also goes to the job's output. Outside a session, it gets `REELHOST_JOB_ID`, so that a script can make steps
-   * of the job. If the handler succeeds without awaiting it, the program goes on.
+   * Runs a program, without a shell. The program and everything that it has started end with the job, unless the
+   * handler succeeds without awaiting the program. Its standard error also goes to the job's output. Outside a session,
+   * it gets `REELHOST_JOB_ID`, so that a script can run commands as steps of the job.
    * @throws TaskError `command_failed` if it fails, with the last line of its standard error
    */
   run(argv: readonly string[], options?: CommandInput): Promise<CommandResult>;
   /**
-   * For a handler that starts a script without `run`: reports the period in which the script's child processes outlived
-   * the script. The broker then fails the job if the script has not waited for a step.
+   * Reports the period from a script's exit until its child processes were gone. The broker uses the period to detect a
+   * step that the script has not waited for, which can fail the job as `step_unfinished`. Only a handler that starts a
+   * script without `run` needs to call this.
    */
   readonly noteLeftovers?: ((period: LeftoverPeriod) => void) | undefined;
   /** The exact JSON text of the arguments, e.g. for integers beyond 2^53. */

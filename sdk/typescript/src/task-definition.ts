@@ -76,7 +76,7 @@ export function taskDefinition(given: TaskHandler | TaskDefinition): TaskDefinit
   return typeof given === 'function' ? { handler: given } : given;
 }
 
-/** The entry of `register_tasks.declarations`. */
+/** Builds a task's entry in the `declarations` of a `register_tasks` message. */
 export function taskDeclaration({ attributes, ops, sessions, idempotent, idempotentOps }: TaskDefinition): JsonObject {
   return {
     ...(attributes === undefined ? {} : { attributes }),

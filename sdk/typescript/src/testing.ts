@@ -9,7 +9,7 @@ import { DEFAULT_ABORT_GRACE_MS } from './local-executor.js';
 import { NO_LIMITS_YET, Run } from './run.js';
 import { type TaskDefinition, type TaskHandler, taskDefinition } from './task-definition.js';
 
-/** The job of a test. */
+/** The settings of the job that {@link runTask} simulates. */
 export interface TestJob {
   /** The directory of the job's session. */
   readonly workspace?: string | undefined;
@@ -30,8 +30,8 @@ export type TestOutcome = JobOutcome & { readonly progress: readonly ProgressRep
 const IDS = { request_id: 'test', reservation_id: 'test', execution_id: 'test', job_id: '1'.padStart(32, '0') };
 
 /**
- * Runs a handler as an executor does. A `TaskError` is the error of the outcome.
- * @throws anything else that the handler throws, because that is a bug
+ * Runs a handler as an executor does. If the handler throws a `TaskError`, the returned outcome holds that error.
+ * @throws anything else that the handler throws before its abort signal has fired, because that is a bug
  */
 export async function runTask(
   given: TaskHandler | TaskDefinition,

@@ -1,18 +1,18 @@
 /**
- * Notices jobs that wait because no executor serves their task: a wrong key, or an executor that nobody has started. The
- * client asks the broker once for each task, when the first job of the task still waits after a while.
+ * Warns about jobs that wait because no executor serves their task, as when the task key is wrong or the executor was
+ * never started. The client checks each task once, if its first job has not ended after `CHECK_AFTER_MS`.
  */
 import type { EventListener } from './executor.js';
 
 const CHECK_AFTER_MS = 2_000;
-/** The maximum number of tasks to check, which bounds the memory of the checked keys. */
+/** The maximum number of tasks to check. It bounds the memory of the set of task keys that the client has seen. */
 const MAX_TASKS = 1_000;
 
 /** Checks whether the tasks that one client uses have an executor. */
 export class UnservedTasks {
   readonly #seen = new Set<string>();
   readonly #event: EventListener;
-  /** Returns the executors, as `inspect` `runtimes` does. */
+  /** Asks the broker for the connected executors, which are the `runtimes` of an `inspect` request. */
   readonly #runtimes: () => Promise<unknown>;
 
   constructor(event: EventListener, runtimes: () => Promise<unknown>) {

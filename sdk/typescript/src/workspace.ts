@@ -2,8 +2,8 @@
  * Resolves untrusted paths within a session directory, so that none of them leads out of it.
  *
  * First core/workspace-path.ts checks the text. Then each component is checked on disk, and none may be a symbolic
- * link. The last one must be a regular file or missing. A file with several hard links is refused, because it could be
- * another user's file.
+ * link. The last one must be a regular file, a folder or missing. A file with several hard links is refused, because it
+ * could be another user's file.
  *
  * Files are opened folder by folder, so a link that appears in the meantime is not followed. On systems without
  * /proc/self/fd, the opened file is compared with the checked one instead. Every refusal is a `TaskError`
@@ -78,7 +78,7 @@ async function openBelow(root: string, relative: string, flags: number, mode: nu
   }
 }
 
-/** A directory that no path can leave. */
+/** A session directory. Its methods resolve untrusted paths, and refuse any that lead outside it. */
 export class Workspace {
   /** @throws TypeError if `dir` is not absolute, because that is the caller's bug and not invalid job input */
   constructor(readonly dir: string) {
@@ -173,7 +173,7 @@ export class Workspace {
   async #opened(path: unknown, entry: WorkspaceEntry, flags: number, mode: number): Promise<FileHandle> {
     let handle: FileHandle;
     try {
-      // O_NONBLOCK: a FIFO that appeared in the meantime must not block us.
+      // Use O_NONBLOCK, because `open` would block if the file has been replaced with a FIFO since it was checked.
       const safely = flags | constants.O_NOFOLLOW | constants.O_NONBLOCK;
       handle = await (HAS_FD_PATHS
         ? openBelow(this.dir, entry.relative, safely, mode)
