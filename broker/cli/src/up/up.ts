@@ -29,7 +29,7 @@ import { planParts } from './plan/plan.js';
 export interface UpOptions {
   readonly check?: boolean | undefined;
   readonly logLevel?: string | undefined;
-  /** Whether the ffmpeg executor begins on standby, so that its process starts only when its first job arrives. */
+  /** Whether the ffmpeg executor starts only with its first job. This has no effect if its standby is turned off. */
   readonly lazy?: boolean | undefined;
 }
 
@@ -119,7 +119,7 @@ function makeFolder(setting: string, path: string, make: (path: string) => unkno
   }
 }
 
-/** @throws CommandError if a broker listens on the socket, or it is forbidden, as when another user owns it */
+/** @throws CommandError if a broker listens on the socket, or if this user may not use the socket */
 async function refuseUsedSocket(socket: string): Promise<void> {
   const { code, reason } = await readBrokerStatus(socket);
   if (code === 'socket_forbidden') throw new CommandError(ExitCode.badConfig, `socket: ${reason}`);

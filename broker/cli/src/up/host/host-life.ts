@@ -36,8 +36,7 @@ export async function runHost(
 ): Promise<number> {
   const { log } = output;
   const { file, stateDir, socket, loginSocket } = first.config;
-  // Wait until the `[guest]` rules are in force before any component can take work. Do so before the signal handlers
-  // are installed, so that no stop begins while the host is only partly set up.
+  // Put the `[guest]` rules in force before `HostStop` catches signals, and before any component can take work.
   const guest = await watchGuest(first.config, log);
   const broker = new BrokerLink(first.config);
   const supervisor: Supervisor = new Supervisor({

@@ -39,9 +39,9 @@ export class UnservedSteps {
   }
 
   /**
-   * Makes the host's stop give up waiting for each of `jobs` that has waited too long for an independent job, and
-   * cancels their steps that have waited too long for an executor. Resolves with whether any job or step was found
-   * waiting, even if not yet for too long.
+   * Makes the host's stop give up on each of `jobs` that has waited too long for another job that cannot start. Also
+   * cancels any step of `jobs` that has waited too long for an executor. Resolves with whether any job or step is
+   * blocked in these ways, however briefly.
    */
   async check(jobs: readonly HeldJob[], parts: readonly PartView[], { executors }: BrokerStatus): Promise<boolean> {
     const mayBeServed = parts.some(

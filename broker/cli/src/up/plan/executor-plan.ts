@@ -389,7 +389,7 @@ function socketOf(executor: string, { socket, loginSocket, broker }: UpConfig): 
 
 /**
  * Returns a built-in executor's common arguments. With `--priority` the executor lowers the CPU priority of its
- * programs, not its own. With `--state-dir` it reads the host's pause there, and suspends its programs if required.
+ * programs, not its own. With `--state-dir` it suspends them when the owner's pause or a `[guest]` rule requires it.
  */
 function builtIn(name: string, block: ProcessConfig, socket: string | undefined, { config, logLevel }: Host): string[] {
   const priority = block.cpu_priority ?? config.guest.priority;
