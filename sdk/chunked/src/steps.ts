@@ -163,8 +163,8 @@ export function audioArgv(plan: ChunkPlan, { input, output }: StepFiles): string
 }
 
 /**
- * An encoded chunk. `file` is its name in the folder of the concat list. `header` is its codec header, as returned by
- * `verifyChunk`.
+ * An encoded chunk. `file` is its name in the folder of the concat list. `header` identifies its codec header, and is
+ * the result of `verifyChunk`.
  */
 export interface EncodedChunk {
   readonly file: string;

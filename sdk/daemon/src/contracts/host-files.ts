@@ -130,8 +130,8 @@ export interface BridgeJob {
    */
   readonly resumeBy?: string;
   /**
-   * The time by which the job must finish, or else it fails. It is just before the job's token expires, or the deadline
-   * of a drain if that is earlier.
+   * The time by which the job must finish if `pause --now` or a drain delays it: just before its token expires, or the
+   * drain's deadline if that is earlier. Set only together with `resumeBy`.
    */
   readonly finishBy?: string;
   /** At this time the job's current op continues in spite of `pause --now`. Since 0.6.0. */

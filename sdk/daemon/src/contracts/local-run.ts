@@ -18,7 +18,7 @@ import { RetentionClock } from './retention-clock.js';
 export { LOCAL_RUN_TASK } from './local-run-task.js';
 export { noteWorkFolder, sweepWorkFolders, workFolderName } from './work-folders.js';
 
-/** The order of a `reelhost run` job: the user's command, and the context in which it was typed. */
+/** The order of a job of `reelhost run` or `reelhost watch`: its ffmpeg command, and the context in which it runs. */
 export interface LocalRunOrder {
   readonly schema: 'reelhost.run/1';
   /** The words after `ffmpeg`. */

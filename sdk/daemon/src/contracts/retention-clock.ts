@@ -18,7 +18,8 @@ export class RetentionClock {
   }
 
   /**
-   * Returns the time in Unix milliseconds. It equals `wallMs` unless the wall clock has jumped, and never exceeds it.
+   * Returns the time in Unix milliseconds. It normally equals `wallMs`, and never exceeds it. It lags for an hour after
+   * the wall clock jumps forward, and after a long gap between calls, which looks the same.
    */
   now(wallMs: number = Date.now()): number {
     const [earlier, later] = this.#readings;

@@ -1,6 +1,6 @@
 /**
- * Records the work folder of each `reelhost run` job, so that a later job can remove a folder that a crash or a hung
- * disk has left behind. The record of a folder is a file in `work/`, called its note.
+ * Records the work folder of each ffmpeg job of `reelhost run` or `reelhost watch`, so that a later job can remove a
+ * folder that a crash or a hung disk has left behind. The record of a folder is a file in `work/`, called its note.
  */
 import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
