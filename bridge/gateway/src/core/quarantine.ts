@@ -1,7 +1,7 @@
 /**
  * Decides when a runner that keeps failing gets no work. A strike is a failure that counts towards a runner's
- * quarantine, until a later job succeeds on that runner. A quarantine is computed from the strikes and never stored, so
- * all replicas agree on it, even after a restart.
+ * quarantine. It is cleared when a later job succeeds on that runner, or after a day. A quarantine is computed from the
+ * strikes and never stored, so all replicas agree on it, even after a restart.
  *
  * The strikes of an offered task are counted separately, and their quarantine applies only to that task.
  */

@@ -48,8 +48,8 @@ export interface TransferOptions {
 }
 
 /**
- * The lifetime of a result that a runner has uploaded to `runner-staging/`. This is enough, because an engine client
- * collects the result at once, and no session lasts longer.
+ * The lifetime of a result that a runner has uploaded to `runner-staging/`. An engine client collects the result at
+ * once, and no session lasts longer than this.
  */
 const STAGED_LIFE_SEC = 4 * 3600;
 /** The lifetime of an evictable file, which is long enough for an overnight queue. */

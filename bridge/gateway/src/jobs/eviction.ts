@@ -1,5 +1,5 @@
 /**
- * Frees slots for waiting jobs by cancelling jobs whose engine client has stopped sending keepalives. It cancels at
+ * Frees slots for waiting jobs by cancelling jobs with `evictWhenSilent` whose keepalives have stopped. It cancels at
  * most one assigned job for each waiting job, and only on a runner that could take the waiting job.
  */
 import type { Context } from '../context.js';

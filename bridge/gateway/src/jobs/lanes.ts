@@ -1,6 +1,6 @@
 /**
- * Finds the lane of a job. A gateway's lane is the queue of jobs that have the same target, organisation, job type and
- * requirements, so that the same runners can take them.
+ * Finds the lane of a job. A gateway's lane is the queue of jobs that have the same target, organisation, job type,
+ * requirements and avoided runners, so that the same runners can take them.
  */
 import { hash } from 'node:crypto';
 import type { JsonObject } from '@reelhost/reelbolt-protocol';

@@ -88,9 +88,9 @@ export class Renewals {
   }
 
   /**
-   * Renews leases only in memory at the start of a database outage, so that a database restart stops no runner's jobs.
-   * Otherwise it rethrows `cause`. If another gateway still reaches the database and reassigns a job, the next write
-   * reveals that, and the runner stops the job.
+   * Renews leases in memory for the first `vouchForMs` of a database outage, so that a database restart stops no job.
+   * If another gateway still reaches the database and reassigns a job, the next write reveals that, and the runner
+   * stops the job. Rethrows `cause` if it is not an outage, or the outage has lasted longer.
    */
   #vouch(all: readonly Held[], cause: unknown): ReadonlySet<string> {
     const { availability, clock, limits } = this.parts;

@@ -19,9 +19,8 @@ export function boundMemory(
   parts: Pick<Context, 'clock' | 'limits' | 'log'>,
 ): void {
   const { clock, limits, log } = parts;
-  // Cut the connections that do not read what the gateway sends, such as its pongs to a flood of pings. Skip the idle
-  // ones, of which there may be thousands: pings count as unprocessed input, so they have sent none since their last
-  // message.
+  // Cut the connections that do not read what the gateway sends, such as its pongs to a flood of pings. Pings count
+  // towards `backlogBytes` until the next message, so the idle connections, possibly thousands, can be skipped.
   const busy = [...connections].filter(({ backlogBytes }) => backlogBytes > 0);
   for (const connection of busy) connection.cutIfSlow();
   // Unauthenticated connections have their own limit, so that they cannot get a runner disconnected.

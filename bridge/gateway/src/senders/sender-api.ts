@@ -96,8 +96,8 @@ async function onOwnJob({ parts, request, path, sender, id }: Call): Promise<Htt
   if (!(await isOwn(sender, `jobs/${id}`, () => parts.store.senders.hasJob(sender.id, id)))) throw noSuchJob();
   const { status, text } = await internalRoute(parts, request, path);
   const job = JSON.parse(text) as { cancel?: { why: string } | null };
-  // Report the sender's revocation if it has cancelled this job. The token check misses a revocation that happened
-  // while this request was waiting, or that this replica has not learned of yet.
+  // Refuse the request if the job was cancelled because its sender was revoked. The token check misses a revocation
+  // that happened while this request was waiting, or that this replica has not learned of yet.
   if (job.cancel?.why === SENDER_REVOKED) throw revokedError(sender);
   return json(status, withOwnNames(job, sender));
 }

@@ -87,7 +87,7 @@ function contentsOf(file: string): BackupContents {
   return { bytes: statSync(file).size, ...counts };
 }
 
-/** Whether `file` is a backup: a gateway's database that is not in WAL mode, as a live database would be. */
+/** Whether `file` is a backup: a gateway's database that is not in WAL mode. A live database is in WAL mode. */
 function isBackup(file: string): boolean {
   try {
     contentsOf(file);
@@ -98,8 +98,8 @@ function isBackup(file: string): boolean {
 }
 
 /**
- * Whether a process has the database open. The test is to take an exclusive lock, which fails because every connection
- * in WAL mode holds a shared one. A damaged file counts as unused.
+ * Whether a process has the database open. It tries to take an exclusive lock, which fails if a connection is open,
+ * because every connection in WAL mode holds a shared lock. A damaged file counts as unused.
  */
 function isInUse(file: string): boolean {
   if (!existsSync(file)) return false;
