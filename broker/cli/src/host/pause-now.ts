@@ -67,8 +67,8 @@ export interface PauseEffect {
   /** Jobs that were handed back to their gateway. */
   readonly handedBack: readonly NamedJob[];
   /**
-   * Jobs that have failed because of the pause: Bencher's jobs, and a gateway's jobs that reached their session's time
-   * limit when the pause suspended them.
+   * Jobs that have failed because of the pause: Bencher's jobs, and a gateway's jobs that cannot be replayed and
+   * reached their session's time limit during the pause.
    */
   readonly failed: readonly NamedJob[];
   /** How many relayed model requests the pause has ended. It can miss one that the bridge had not yet reported. */
@@ -205,7 +205,10 @@ function named({ id, from, what, name, ops, suspended, currentSteps }: JobEntry)
   return { id, from, ...title, ...(reason && { reason }) };
 }
 
-/** Returns the lines that say what `pause --now` has done. `until` is the end of the pause, if any. */
+/**
+ * Returns the lines that say what `pause --now` has done. `until` is the end of the pause, if any, and `isStopping`
+ * says whether the host is stopping.
+ */
 export function describeEffect(
   effect: PauseEffect,
   isWaiting: boolean,

@@ -138,8 +138,8 @@ async function unsettled(names: readonly string[], stateDir: string, socket: str
     .flatMap((part) => {
       const own = runtimes.filter(({ name, runtime_id }) => (name || runtime_id) === part.executor);
       const isReady = part.executor === undefined ? answer !== null : isConnected(part, { connected });
-      // Count a resident executor that waits for its first start as pending, except during a pause, in which it does
-      // not start.
+      // Count a resident executor that waits for its first start as pending, unless a pause or a `[guest]` rule keeps
+      // it from starting.
       const isQueued = awaitsFirstStart(part, { connected }) && readGate(stateDir).isOpen;
       return stateOf(part, isReady, faultOf(own), isQueued) ?? [];
     });

@@ -22,9 +22,9 @@ const POLL_MS = 100;
 const PAUSE_MARGIN_MS = 30_000;
 
 /**
- * Pauses the host, waits up to `limitSec` for the gateway's jobs and model requests, runs `work` and resumes. The wait
- * cannot be left to the reload that removes the bridge, because that reload also restarts the executors without the
- * gateway's object stores and CA, which the remaining jobs need.
+ * Pauses the host, waits up to `limitSec` for the gateway's jobs and model requests, runs `work` and resumes. It
+ * drains by a pause, not by a reload that removes the bridge, so that the configuration stays unchanged if the platform
+ * then fails to remove the device.
  */
 export async function whileDrained<T>(stateDir: string, limitSec: number, work: () => Promise<T>): Promise<T> {
   if (!(await readBridgeStatus(stateDir)).alive) return await work();

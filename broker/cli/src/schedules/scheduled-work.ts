@@ -85,8 +85,8 @@ export function withCommand(
 }
 
 /**
- * Whether the words after `--` name a task rather than a command. Unlike `submit`, this also accepts the form `-- TASK
- * key=value`, because `schedules add` accepted it in 0.3.0.
+ * Whether the words after `--` name a task rather than a command. Unlike `submit`, this also accepts the form
+ * `-- TASK key=value`, because `schedules add` accepted it in 0.3.0.
  */
 async function meansScheduledTask(
   words: readonly string[],

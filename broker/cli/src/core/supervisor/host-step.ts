@@ -142,8 +142,8 @@ function nextDeparture(step: Step, name: string, departure: Departure): Departur
       return host.tried < departure.since ? departure : stop(step, name);
     case 'stopping':
       if (input.type !== 'partsStopped' || !input.names.has(name)) return departure;
-      // Release a resident executor's hold before its successor starts. The broker keeps the old process's tasks
-      // registered as long as the hold exists, so the successor would seem to be loaded already.
+      // Send the policy before a resident executor's successor starts. That releases the old process's hold and
+      // withdraws its tasks, which would otherwise make the successor seem loaded already.
       return part?.resident === undefined ? { phase: 'awaitingSuccessor' } : { phase: 'releasing', since: ask(host) };
     case 'releasing':
       return host.tried < departure.since ? departure : { phase: 'awaitingSuccessor' };
@@ -168,8 +168,8 @@ function isDrained(step: Step, part: PresentPart, wait: Wait): boolean {
 }
 
 /**
- * Whether the successor of a component that has exited may start now. While the host stops, only the broker is
- * restarted, and executors that a running job may need for a step or for another job that it waits for.
+ * Whether the successor of a component that has exited may start now. While the host stops, only the broker and
+ * executors may restart, and executors only if a job may need one for a step or for another job that it waits for.
  */
 function mayBeReplaced(step: Step, successor: PlannedPart | undefined): boolean {
   const { phase, hasSeenSteps, hasSeenStall } = step.host;
@@ -203,7 +203,8 @@ function beginStop({ host, effects }: Step, patience: Patience): void {
 
 /**
  * Handles a snapshot of the running jobs. It publishes which jobs the host's stop and each draining component wait for,
- * wakes a draining executor that still has jobs, and stops busy executors whose jobs may all be interrupted.
+ * and wakes a draining executor that still has jobs. While the host stops, it also stops busy executors whose jobs may
+ * all be interrupted, and has the driver check for jobs that wait too long.
  */
 function followJobs(step: Step, { jobs: running, roots }: Snapshot): void {
   const { host, parts, effects } = step;

@@ -282,8 +282,8 @@ function failed(history: History, reason: string, now: number, before: readonly 
 }
 
 /**
- * Gives a resident executor up, but schedules a retry, because the cause is often temporary: its model may fail to load
- * only while another program fills the GPU's memory.
+ * Gives a resident executor up, but schedules a retry, because the cause is often temporary, such as another program
+ * that fills the GPU's memory.
  */
 function failedForNow(
   history: History,
