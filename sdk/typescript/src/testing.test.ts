@@ -59,6 +59,15 @@ describe('a test of a handler', () => {
     });
     expect(seen).toEqual([reason]);
   });
+
+  it('stops it right after its start if the signal has already fired', async () => {
+    const handler = async (_args, { signal }) => {
+      await new Promise((resolve) => signal.addEventListener('abort', resolve));
+      throw signal.reason;
+    };
+    const job = { cancel: AbortSignal.abort(), timeoutMs: 1_000 };
+    expect(await runTask(handler, {}, job)).toMatchObject({ state: 'cancelled' });
+  });
 });
 
 describe('typed arguments', () => {

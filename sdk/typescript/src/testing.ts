@@ -73,8 +73,11 @@ export async function runTask(
       log: () => undefined,
       stuck: () => 'abandon',
     });
-    job.cancel?.addEventListener('abort', () => run.abort(job.reason ?? 'cancel'), { once: true });
+    const stop = (): void => run.abort(job.reason ?? 'cancel');
+    job.cancel?.addEventListener('abort', stop, { once: true });
     void run.start({ ...definition, handler });
+    // A signal that has already fired sends no event.
+    if (job.cancel?.aborted) stop();
   });
   if (bugs.length > 0) throw bugs[0];
   return { ...outcomeOf(report), progress };
