@@ -111,8 +111,8 @@ export class ResultsDiffer extends EngineError {
 }
 
 /**
- * A file in the store differs from what the runner says it has uploaded, and was not delivered. Also thrown if the
- * runner's list of files is invalid.
+ * A file was not delivered, because it differs from what the runner says it has uploaded, or exceeds `maxOutputBytes`.
+ * Also thrown if the runner reports no digest, or an invalid list of files.
  */
 export class FileDiffers extends EngineError {
   readonly code = 'file_differs';

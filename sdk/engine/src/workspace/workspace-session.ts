@@ -4,8 +4,9 @@
  * interrupted op runs again. The journal lacks the files that commands have made, so the caller must run those commands
  * again.
  *
- * In two cases the client repeats the commands itself, in a new workspace: if a restarted program's calls differ from
- * its earlier run's, and if the gateway gave the runner to other work because the program did not renew its job.
+ * In work with an `executionId`, the client repeats the commands itself in two cases. One is that a restarted program
+ * needs a new workspace while it is repeating its earlier run, for example because a call differs. The other is that
+ * the gateway gave the runner to other work, because the program did not renew its job.
  */
 
 import { extname } from 'node:path';
