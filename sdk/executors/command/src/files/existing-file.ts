@@ -46,8 +46,8 @@ export function decideReplacement(existing: ExistingFile, output: NewOutput, rul
   // A file that is named after an input, or is read-only, may be the owner's own file and not an earlier output.
   const isProtected = inputs.length > 0 || isReadOnly(existing);
   // An existing file with the same bytes as the output is kept if it is protected, because it may be an empty log that
-  // a database has open. Otherwise it is replaced unless the task forbids that, so that `make` sees a new modification
-  // time.
+  // a database has open. Otherwise it is replaced, so that `make` sees a new modification time, unless the task has
+  // `replace = false`.
   if (existing.hasSameBytes) return { action: isProtected || rules.replace === false ? 'keep' : 'replace' };
   const database = inputs.find((input) => COMPANION_SUFFIXES.includes(existing.path.slice(input.length)));
   if (database !== undefined)

@@ -1,6 +1,6 @@
 /**
  * Finds the files and folders that a job's inputs name, and checks the limits. It reads no content. It follows a link
- * that the user names. A link inside a folder must lead to an input or the scan fails, so no file is sent unexpectedly.
+ * that the user names. It fails if a link inside a folder leads out of the inputs, so no file is sent unexpectedly.
  */
 import { isUtf8 } from 'node:buffer';
 import type { BigIntStats } from 'node:fs';

@@ -52,8 +52,8 @@ export class FolderCover {
    */
   static async open(view: JobView, standIn: StandIn, request: CoverRequest): Promise<FolderCover> {
     const { folder } = standIn;
-    // Leave the output folder empty in the sandbox, so that a script's `*.txt` finds no other job's files, unless the
-    // program is likely to read there. That is so if the folder is `grant`, or holds the working directory or `file`.
+    // Show the entries only if the program is likely to read them: if the folder is `grant`, or holds the working
+    // directory or `file`. Otherwise leave it empty, so that a script's `*.txt` finds no other job's files.
     const isRead = [request.grant, ...basesOf(request)].some((base) => isWithin(base, folder));
     const listing = isRead ? await readdir(standIn.to, { withFileTypes: true }) : [];
     const entries = listing.filter(({ name }) => isCovered(view.layout, folder, name));

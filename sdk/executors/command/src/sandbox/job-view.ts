@@ -15,7 +15,7 @@ import type { MemoryFolder } from './task-view.js';
 
 /** Linux's flag for a descriptor that only names a file. */
 const O_PATH = 0o10000000;
-/** The folder in the sandbox below which `showBehindLink` mounts the links' targets, each under its host path. */
+/** If the sandbox shows a host file as a link, the link leads to a read-only mount at this path plus the host path. */
 export const ORIGINALS = '/reelhost/originals';
 
 /**

@@ -10,8 +10,8 @@ import { type Route, routeOf, routesOf } from './route.js';
 
 const LIBRARIES = /^lib(?:32|64|x32|exec|s|.+\.so[.\d]*)?$/;
 /**
- * The paths that are shown in every installation prefix, unlike those in MARKED_PARTS. `etc/fonts` is included, because
- * conda's fontconfig would pick other fonts without it. The rest of `etc` is left out, because it may hold keys.
+ * The paths of an installation prefix that are shown even without an installer's files (see MARKED_PARTS). Conda's
+ * fontconfig would pick other fonts without `etc/fonts`. The rest of `etc` is left out, because it may hold keys.
  */
 const COMMON_PARTS = ['bin', 'pyvenv.cfg', 'fonts', 'etc/fonts'];
 /**

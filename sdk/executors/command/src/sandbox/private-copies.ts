@@ -3,8 +3,8 @@
  * can change them as it could without a sandbox. A copy never has the name of an output, so it never leaves the
  * sandbox. No link is followed, because other users may write to the real folder.
  *
- * A file that changes while it is copied is skipped. But if its writer pauses during the copy, the file looks
- * unchanged, and the program gets an unfinished copy.
+ * If a file changes while it is copied, the copy is discarded, and folder-cover.ts tries to mount the original instead.
+ * But if its writer pauses during the copy, the file looks unchanged, and the program gets an unfinished copy.
  *
  * docs/adr/0030-a-sandbox-gets-copies-of-small-files.md says why this does not use an overlay.
  */

@@ -4,11 +4,9 @@
  * not name.
  */
 
-/**
- * How many earlier packs a job may reuse. This limit and `MAX_OWN`, on how many input paths and how many arguments get
- * packs of their own, keep the number of packs small, because each pack costs the job one `stage` op.
- */
+/** How many earlier packs a job may reuse. A job should have few packs, because each costs it one `stage` op. */
 const MAX_REUSED = 16;
+/** How many input paths, and also how many arguments, may get packs of their own. */
 const MAX_OWN = 8;
 /**
  * An input file or folder of at least this size gets a pack of its own, which other jobs can reuse whatever their other
