@@ -1,4 +1,4 @@
-/** Gives a local job the user's time zone, locale and fonts, so that it renders as ffmpeg does without reelhost. */
+/** Gives a user's own command their time zone, locale and fonts, so that it renders as ffmpeg does without reelhost. */
 import { existsSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, isAbsolute, join } from 'node:path';

@@ -253,8 +253,8 @@ export async function execute(
     throw error;
   }
   if (end.exitCode === 0) return end;
-  // Test whether the sandbox can start, because the exit code does not show whether it or ffmpeg failed. Only this
-  // test may withdraw the executor's tasks. The job's log may not, because its input could forge log lines.
+  // Test whether the sandbox can start, because the exit code does not show whether it or ffmpeg failed. The job's
+  // log is never a reason to withdraw the executor's tasks, because the job's input could forge log lines.
   const fault = await findFault?.();
   if (fault !== undefined) throw faultError(fault);
   const [firstLine = ''] = Buffer.from(logStart.bytes()).toString('utf8').split('\n');

@@ -23,8 +23,8 @@ const ENCODER_SERVICES = `(allow iokit-open)
 `;
 
 /**
- * The readable system folders. Only Homebrew's package folders are included, because its `etc` and `var` hold
- * configuration and databases.
+ * The readable system folders. Homebrew's packages are included, but not its `etc` and `var`, which hold configuration
+ * and databases.
  */
 const SYSTEM_FOLDERS = [
   '/usr/lib',

@@ -79,8 +79,8 @@ export interface Sandbox {
    */
   readonly protectsPins?: boolean;
   /**
-   * Starts the same commands without confinement, to test whether the sandbox causes a failure. Default: {@link
-   * noSandbox}.
+   * Starts the same commands without confinement, to test whether the sandbox causes a failure.
+   * Default: {@link noSandbox}.
    */
   readonly outside?: Sandbox;
   wrap(command: SandboxCommand): WrappedCommand;

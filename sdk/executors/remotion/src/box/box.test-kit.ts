@@ -197,7 +197,7 @@ export async function removeSessions(folder: string): Promise<void> {
         .catch(() => undefined);
 }
 
-/** Lists a session's running containers of one `kind`. If `kind` is omitted, lists all its containers and volumes. */
+/** Lists the ids of a session's running containers of one `kind`, or by default of all its containers and volumes. */
 export async function thingsOf(session: BoxSession, kind?: 'workspace' | 'command'): Promise<string[]> {
   const docker = testDocker();
   const label = [`reelhost.folder=${session.dir}`, ...(kind === undefined ? [] : [`reelhost.kind=${kind}`])];

@@ -45,7 +45,7 @@ export interface Services {
     readonly hostReserveBytes: number;
   }): SourceCache | undefined;
   /**
-   * Whether sources may be pinned for this executor, because its programs run in a sandbox that protects a pin's
+   * Whether sources may be pinned, which is safe if the executor runs no programs, or if its sandbox protects a pin's
    * content and mode. If so, the ops that the executor adds must make the pins visible in that sandbox, and unpin any
    * file that they write. Otherwise all pins are replaced by copies before those ops run.
    */

@@ -1,5 +1,5 @@
 /**
- * Builds the environment of ffmpeg and ffprobe. It inherits no variable, because variables can change what they do:
+ * Builds the environment of ffmpeg and ffprobe. They inherit no variable, because some change their behaviour:
  * FFREPORT writes a log to any path, presets are read from HOME, LADSPA_PATH loads code, http_proxy reroutes requests,
  * and FONTCONFIG_FILE selects another font configuration.
  */

@@ -12,8 +12,8 @@ const readersByGroup = new Map<number, number[]>();
 
 /**
  * Opens the output FIFOs of a `docker` client for reading when its process group is registered with the guard, and
- * closes them when it is released. Otherwise the client would die of SIGPIPE after the executor's death, before it has
- * passed SIGTERM on.
+ * closes them when it is released. Without these readers, the client would die of SIGPIPE after the executor's death,
+ * before it has passed SIGTERM on.
  *
  * Only the guard holds these extra read ends, so the client's writes fail instead of blocking if the guard is killed
  * too. That matters because Docker cannot stop a container whose client is stuck in a write.
