@@ -101,7 +101,7 @@ async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
   if (order.clears !== undefined && order.gateway !== undefined) {
     const { clears, gateway } = order;
     const { clearFleet } = await import('./chunked/fleet-run.js');
-    // Remove what the cancelled job `clears` left at the gateway. Skip this if it is being retried, because the retry
+    // `clears` is the id of a cancelled job. Remove what it left at the gateway, unless a retry is under way, which
     // cleans up by itself. A retry that starts during the removal waits, or it would lose its new gateway jobs.
     if (await coordinator.steps.hasEnded(clears)) await turns.run(clears, () => clearFleet(job, gateway, clears));
     return {};

@@ -124,8 +124,8 @@ async function grantedRoute(key: string, path: string, places: HostPlaces): Prom
 }
 
 /**
- * Lists the command's arguments that may be paths, which are those without a placeholder. Of `--option=value`, only the
- * value is listed. A relative path counts only if the task has a `working_dir`.
+ * Lists the command's arguments that may be paths, which are those without a placeholder. Of `--option=value` and
+ * `name=/path`, only the value is listed. A relative path counts only if the task has a `working_dir`.
  */
 function namedPaths({ templates, workingDir }: SandboxedTask): string[] {
   const words = templates.map(parseArgument).filter((parts) => parts.every((part) => typeof part === 'string'));

@@ -26,7 +26,7 @@ import { type Negatives, parseValues, type Values } from '../program/arguments.j
 import { limitsOf } from '../program/job-limits.js';
 import type { CommandTask } from './command-task.js';
 
-/** The most standard output that a task may keep in a job's result. It fits even if JSON escapes every byte. */
+/** The maximum size of the standard output in a job's result. This much fits even if JSON escapes every byte. */
 const MAX_STDOUT_BYTES = 524_288;
 
 /** The longest timeout of a job: 100 years. */

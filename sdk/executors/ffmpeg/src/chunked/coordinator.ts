@@ -156,8 +156,8 @@ export class Coordinator {
   }
 
   /**
-   * Cancels the parts and removes or keeps the chunks, depending on whether the job failed, was cancelled or will
-   * resume.
+   * Cancels the parts if the job has failed or was cancelled; otherwise they keep running until it resumes. Removes the
+   * chunks after a user's cancellation, or after a failure that leaves nothing for a retry.
    * @returns the error to throw, which may be `error` with advice added
    */
   async #cleanUp(error: unknown): Promise<unknown> {

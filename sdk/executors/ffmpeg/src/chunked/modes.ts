@@ -5,7 +5,8 @@
  *   released the slot earlier, the job of the next video would take it.
  * - `waiting`: it has no slot, and waits for its parts or the fleet.
  * - `busy`: it has no slot, but runs short programs itself, such as ffprobe or the copy of one chunk's packets. Runners
- *   would idle while such programs waited in the broker's queue. No whole-host job starts meanwhile.
+ *   would idle while such programs waited in the broker's queue. No whole-host job starts until this mode ends, shortly
+ *   after the last program.
  * - `delivering`: it delivers its output. This is like `busy`, but lasts until the job ends or has to start over.
  *
  * Before it works without a slot, the coordinator sends a progress report with `busy`. It waits until the broker sends

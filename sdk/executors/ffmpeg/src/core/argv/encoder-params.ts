@@ -10,10 +10,9 @@ import type { Problem } from './verdict.js';
 const words = (text: string): ReadonlySet<string> => new Set(text.trim().split(/\s+/));
 
 /**
- * The allowed parameter keys of x264. Like `X265` below, the list has three groups: the generated keys, which take
- * numbers; keys that take a string, but open no file or are restricted by `GUARDS`; and keys that only the library's
- * command-line program or other releases know. The last group is harmless, because ffmpeg skips an unknown key with a
- * warning.
+ * The allowed parameter keys of x264. This list and `X265` have three groups: generated keys, whose values the library
+ * parses into numbers; keys that take a string, but open no file or are restricted by `GUARDS`; and keys that only the
+ * library's command-line program or other releases know. ffmpeg skips an unknown key with a warning.
  */
 const X264 = words(`
   ${X264_KEYS}

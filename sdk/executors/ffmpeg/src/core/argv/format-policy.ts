@@ -67,7 +67,7 @@ export function canonicalDemuxer(name: string): string {
 
 /**
  * Whether ffmpeg must never select this demuxer by probing a file's content. whitelists.ts refuses a gateway's job that
- * lists such a demuxer in -format_whitelist, unless the input's -f selects it.
+ * lists such a demuxer in -format_whitelist, except `concat` or `lavfi` if the input's -f selects it.
  */
 export function isRefusedDemuxer(name: string): boolean {
   return name === 'concat' || name === 'lavfi' || Object.hasOwn(REFUSED_DEMUXERS, name);

@@ -27,7 +27,7 @@ const NOTHING = 'none';
 
 /**
  * For a gateway's job, returns a denial if an input's whitelist names a protocol that is not in NAMEABLE_PROTOCOLS, or
- * a refused demuxer, such as one that opens other files. The input's own `kind` is allowed.
+ * a refused demuxer, such as one that opens other files. A concat or lavfi input may name its own demuxer.
  */
 export function wideningDenial(options: readonly GivenOption[], kind: InputKind): Denial | undefined {
   for (const { name, value = '', index } of options) {
