@@ -293,7 +293,7 @@ export type Request =
       readonly if_waiting?: boolean;
       readonly cancel_id?: string;
       readonly undelivered?: boolean;
-      /** With `undelivered`: the name of a step that the host could not store, and that `job_id` cannot identify. */
+      /** With `undelivered`: the name of a step that has no job, because the host could not store it. */
       readonly step?: string;
     })
   | Schedule

@@ -81,7 +81,10 @@ export interface ScheduleRequest extends JobTerms {
   readonly overlap?: 'allow' | 'skip' | 'queue' | undefined;
   readonly catchUp?: 'latest' | 'all' | undefined;
   readonly delayMs?: number | undefined;
-  /** The time of the first firing, in UTC milliseconds. It cannot be combined with `delayMs`. */
+  /**
+   * When the schedule starts, in UTC milliseconds. An interval first fires at this time, and a cron expression at its
+   * next match. It cannot be combined with `delayMs`.
+   */
   readonly startAt?: number | undefined;
   /**
    * Keeps the time of the next firing, if this schedule replaces one with the same interval or cron times. A broker

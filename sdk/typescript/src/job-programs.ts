@@ -111,7 +111,7 @@ export class JobPrograms {
 
   /**
    * Refuses to start a program, and returns an abort signal that has fired. Normally it fires and returns the handler's
-   * own signal. If a later attempt of the job has begun, the refusals before number `REFUSALS_PER_PAUSE` return a
+   * own signal. If a later attempt of the job has begun, the first refusals (see `REFUSALS_PER_PAUSE`) return a
    * separate signal, because the handler's could trigger a cleanup that removes the later attempt's files.
    */
   #refuse(name: string): AbortSignal {

@@ -34,7 +34,7 @@ import { BrokerError } from './errors.js';
 export interface LinkOwner {
   /** The socket is open: send hello. */
   greet(): void;
-  /** The broker accepted hello: register tasks or renew watches, then call `prepared`. */
+  /** The broker accepted hello: register any tasks, then pass the input `prepared` to the link. */
   prepare(): void;
   up(): void;
   down(reason: unknown): void;

@@ -43,8 +43,8 @@ export async function runWithProcess(executor: Executor, event: EventListener): 
   // Watch standard input only in the main thread, because a worker thread's `process.stdin` is a separate, empty
   // stream.
   const isWatched = process.getBuiltinModule('node:worker_threads').isMainThread && (isHandedOver || isPipe(0));
-  // Replace standard input with /dev/null only under `reelhost up`, because elsewhere the program may want to read it.
-  // Do not replace it if the program has already begun to read it.
+  // Hand standard input over to a shell, which watches for its end and leaves this process with /dev/null. Do so only
+  // under `reelhost up`, because elsewhere the program may want to read it, and only if it has not begun to read.
   if (isWatched && hostSettings().name !== undefined && process.stdin.readableFlowing === null) handOverStdin();
   process.on('SIGTERM', stop).on('SIGINT', stop);
   // Ignore SIGHUP under `reelhost up`, where the executor has no terminal that could hang up. systemd sends SIGHUP

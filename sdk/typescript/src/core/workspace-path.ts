@@ -2,9 +2,9 @@
  * Decides from the text alone whether a path stays inside a session directory. The rules are the same on every system.
  *
  * It refuses anything that a tool or decoder could later read as leaving the directory: absolute paths, Windows drives
- * and streams (`:`), `..`, a leading `~`, percent escapes, invisible characters, and characters that Unicode
- * normalisation turns into separators or dots. It never repairs a path, and only drops empty and `.` components. Names
- * that only Windows reserves, such as `NUL`, are allowed.
+ * and streams (`:`), `..`, a leading `~`, percent-encoded dots and separators, invisible characters, and look-alikes
+ * that Unicode normalisation turns into a separator or `..`. It never repairs a path, and only drops empty and `.`
+ * components. Names that only Windows reserves, such as `NUL`, are allowed.
  */
 import { isWellFormed, utf8Bytes } from './unicode.js';
 
