@@ -81,8 +81,8 @@ export interface ExecutorPolicy extends TaskPolicy {
    */
   readonly flushes_steps?: boolean | undefined;
   /**
-   * While the executor is disconnected, jobs for the ops that it last registered wait for it and go to no other
-   * executor. Set it if a supervisor will restart the executor.
+   * While the executor is disconnected, jobs for the ops that it last registered wait for it, unless another executor
+   * lists the same op. Set it if a supervisor will restart the executor.
    */
   readonly keeps_ops?: boolean | undefined;
   /**

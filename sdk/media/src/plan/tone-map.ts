@@ -3,7 +3,7 @@
  * gain, which depends on its largest channel. Compressing each channel separately would bring the larger channels
  * closer together, and turn orange into yellow.
  *
- * It uses only `TONE_MAP_FILTERS`, which are in every ffmpeg build, so every runner gives the same colours. By
+ * It needs only `TONE_MAP_FILTERS`, which are in every ffmpeg build, so every runner gives the same colours. By
  * contrast, `zscale` is missing from common builds, `tonemap` needs float pixels that older releases cannot make
  * without `zscale`, and the tone mapping of `scale` (ffmpeg 8) washes colours out.
  *

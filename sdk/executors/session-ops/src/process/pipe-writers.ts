@@ -1,7 +1,7 @@
 /**
  * Suspends a process tree without losing data in a pipe between its processes. SIGSTOP interrupts a blocked write, and
  * Python then drops the unwritten rest if PYTHONUNBUFFERED is set, as it is for every task. This file calls such a
- * Python process a writer, and avoids sending it SIGSTOP.
+ * Python process a writer if another process of the tree reads its output, and avoids sending it SIGSTOP.
  *
  * All other processes are stopped first. Each writer then blocks on its full pipe, or is stopped after BLOCK_WITHIN_MS,
  * and the tree counts as suspended. A blocked writer is stopped later if its write returns or it uses the CPU. So a

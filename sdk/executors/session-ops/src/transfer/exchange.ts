@@ -56,7 +56,7 @@ export type Attempt<T> = (number: number) => Promise<T>;
  * - If the store answers that it is unavailable, it retries until both `MAX_TRIES` and such a budget are used up.
  * - After other transient errors, it gives up at `MAX_TRIES`.
  *
- * The counts and budgets start over whenever `reached`, the byte offset that the transfer has reached, grows.
+ * All limits but the first start over whenever `reached`, which returns the transfer's byte offset, shows progress.
  * @throws TransferError of the last try.
  */
 export async function withTries<T>(

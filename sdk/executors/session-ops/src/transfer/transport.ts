@@ -53,7 +53,7 @@ const MAX_TURN_MS = 2;
 /** The read buffer of all connections. They can share it, because the HTTP parser copies the bytes that it keeps. */
 const received = Buffer.allocUnsafeSlow(2 << 20);
 /**
- * The smaller read buffer, which a connection uses by default. It uses all of `received` only for a body with a
+ * The smaller read buffer, which is the default. A connection reads into all of `received` only for a body with a
  * Content-Length. Large reads save a quarter of the CPU time, but one full of tiny HTTP chunks takes seconds to parse.
  */
 const receivedWithCare = received.subarray(0, 64 << 10);
