@@ -65,8 +65,8 @@ const MAX_LINE_CHARACTERS = 500;
 
 /**
  * Runs a program until it ends. `signal` ends it early; `isStopping` returns whether the executor is stopping. `warn`
- * receives warnings about killed processes and lost output, and `noteLeftovers` the period in which other processes
- * outlived the program.
+ * receives warnings about killed processes and lost output. If processes that the program started outlive it,
+ * `noteLeftovers` receives the period from its exit until they ended or were killed.
  * @throws TaskError `command_failed`; the reason of `signal` after an abort
  */
 export async function runCommand(

@@ -13,7 +13,10 @@ import { type TaskDefinition, type TaskHandler, taskDefinition } from './task-de
 export interface TestJob {
   /** The directory of the job's session. */
   readonly workspace?: string | undefined;
-  /** Stops the job when it fires, e.g. `AbortSignal.timeout(100)`. */
+  /**
+   * Stops the job when it fires, e.g. `AbortSignal.timeout(100)`. If it has already fired, the handler still starts,
+   * and its abort signal fires at its first `await`.
+   */
   readonly cancel?: AbortSignal | undefined;
   /** Why the job is stopped; default `cancel`. */
   readonly reason?: AbortReason | undefined;

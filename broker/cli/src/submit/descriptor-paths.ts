@@ -19,8 +19,9 @@ export function refuseDescriptors(values: Iterable<string>): void {
 }
 
 /**
- * Whether Node opened this descriptor itself, rather than inheriting it from the caller. The user cannot mean such a
- * descriptor, so the path is plain text or names a descriptor that the job will open.
+ * Whether `path` names a descriptor that Node opened itself, rather than one inherited from the caller. Such a path is
+ * not rejected, because it matches only by chance: the user means it as text, or as a descriptor that the job will
+ * open.
  */
 function isRuntimes(path: string): boolean {
   const target = targetOf(path);

@@ -38,8 +38,10 @@ export interface SubmitOptions extends PathOptions, SubmissionFlags {
 }
 
 /**
- * @param isAfterSeparator all `words` came after `--`
- * @returns 0; with `--wait` 1 if a job did not succeed; with `--step` a command's own code; 130 after Ctrl-C
+ * Submits the job or the batch that the command line describes.
+ * @param isAfterSeparator whether all `words` came after `--`
+ * @returns the exit code: 0; 1 if it waited for a job that did not succeed; a command's own code with `--step`; 130
+ * after Ctrl-C
  */
 export function submitTask(
   words: readonly string[],

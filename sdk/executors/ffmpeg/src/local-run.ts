@@ -170,8 +170,7 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
   const local = found === undefined && preset === undefined ? 'typed' : 'found';
   const verdict = await judgeArgv({ tool: 'ffmpeg', argv, session: names, version, local }, context.signal);
   if (verdict.verdict === 'deny') throw refusal(verdict, renamed);
-  // Add all outputs to the paths whose disks the job later checks for a hang, also those that no argument names, such
-  // as a two-pass log.
+  // Include every output in the later checks for a hung disk, even one that no argument names, such as a two-pass log.
   disks.include(verdict.outputs.map((name) => realPath(names, name)));
   refuseReplacedInputs(guardedOutputs(verdict.model, names), verdict, names);
   const isDry = preset?.dryRun === true;

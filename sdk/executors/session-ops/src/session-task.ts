@@ -24,7 +24,10 @@ export const IDEMPOTENT_SESSION_OPS = ['stat', 'read'] as const;
 /** These ops create no file, so they need no flush. */
 const READING_OPS: ReadonlySet<string> = new Set(['read', 'stat', 'list', 'publish', 'ffprobe', 'close']);
 
-/** The ops whose `output_too_large` error is about a file. For other ops it is about the size of the op's reply. */
+/**
+ * The ops whose `output_too_large` error is about the size of a file. For other ops it is about a folder listing that
+ * is too long.
+ */
 const OUTPUT_OPS: ReadonlySet<string> = new Set(['ffmpeg', 'render', 'publish']);
 
 /** The bytes to keep free for the host if the broker names no reserve. */

@@ -40,7 +40,10 @@ export interface ExecutorStatus {
   readonly inFlight: number;
   /** The number of its slots. */
   readonly maxConcurrency: number;
-  /** How long the executor has been silent, in milliseconds, once it has missed a `ping`. Null while it answers. */
+  /**
+   * How long the executor has been silent, in milliseconds, once it has missed a `ping`. Null while it answers, and
+   * always for an executor without the protocol extension, which is never pinged.
+   */
   readonly silentMs: number | null;
   /** Set while the executor is stopped for lack of work: `stopping`, `stopped` or `starting`. A job starts it again. */
   readonly standby?: string;

@@ -303,7 +303,10 @@ function showWait({ host, effects }: Step, name: string, awaited: readonly Runni
   effects.push({ type: 'publishStatus' });
 }
 
-/** Requests a new query to the broker, with which the driver puts the policy in force. Returns the query's revision. */
+/**
+ * Makes this step emit `askBroker`, upon which the driver sends the broker the current policy, and may read its running
+ * jobs. Returns the revision that identifies this query.
+ */
 function ask(host: HostState): Revision {
   return ++host.asked;
 }

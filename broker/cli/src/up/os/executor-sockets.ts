@@ -33,8 +33,9 @@ export function watchExecutorSockets(
   log: UpLog,
 ): () => void {
   /**
-   * The executors that were restarted to use the login's socket. Each gets only one such restart until it connects, so
-   * that frequent logins cannot keep a slow one from loading.
+   * The executors that were restarted to move them to the socket in the login's runtime directory, and have not
+   * connected since. They are not restarted for that reason again, so that frequent logins cannot keep interrupting an
+   * executor that starts slowly.
    */
   const movedBack = new Set<string>();
   const hasBetterSocket = ({ name, socket, loginSocket, state }: PartView): boolean => {

@@ -136,7 +136,10 @@ export class PrivateCopies {
     return (await Promise.all(found)).flat();
   }
 
-  /** Lists the entries below `top`, or returns undefined if there are more than `maximum`. */
+  /**
+   * Lists recursively the entries below `top` that pass `isCovered`, or returns undefined if there are more than
+   * `maximum`.
+   */
   async #namesBelow(top: string, maximum: number): Promise<string[] | undefined> {
     const names: string[] = [];
     const folders = [top];

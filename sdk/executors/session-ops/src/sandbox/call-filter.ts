@@ -53,7 +53,7 @@ export function callFilter(
   return encoded([...program, ...rules(known), [RETURN, 0, 0, ALLOW]]);
 }
 
-/** Rules that refuse these calls, whatever their arguments are. */
+/** Returns the seccomp instructions that make these system calls fail with EACCES, whatever their arguments are. */
 export function refusals(numbers: readonly number[]): Instruction[] {
   return numbers.flatMap((number): Instruction[] => [
     [JUMP_IF_EQUAL, 0, 1, number],
