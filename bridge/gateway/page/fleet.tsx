@@ -72,7 +72,7 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
       </header>
       <p role="status">{lostAt === undefined ? trouble : lost(lostAt, now)}</p>
       {counts && queue && machines && work && failures && (
-        <main class={lostAt === undefined ? '' : 'old'}>
+        <main class={lostAt === undefined && !trouble ? '' : 'old'}>
           <WithJobDetails>
             <InWork part={work} now={at} />
             <Queue part={queue} now={at} />
