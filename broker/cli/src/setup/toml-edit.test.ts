@@ -28,7 +28,7 @@ it.each([
 it('keeps the comments of a replaced key, and takes no `#` in a string for one', () => {
   const stores = 'allow_stores = [\n  "a#b", # our NAS # upstairs\n  """\n# text""",\n] # stores\n';
   expect(withTopKey(stores, 'allow_stores', ['c'])).toBe('# our NAS # upstairs\n# stores\nallow_stores = [ "c" ]\n');
-  expect(withKeys('[bridge]\nname = "#1" # the desk\n', 'bridge', { name: 'b' })).toBe(
-    '[bridge]\nname = "b"\n# the desk\n',
+  expect(withKeys('[bridge]\nname = "#1" # the desk\nslots = 2\n', 'bridge', { name: 'b' })).toBe(
+    '[bridge]\n# the desk\nname = "b"\nslots = 2\n',
   );
 });

@@ -40,12 +40,13 @@ export function withKeys(text: string, table: string, values: Values): string {
     const merged = { ...(parse(text)[table] as object | undefined), ...values };
     return `${withoutTable(text, table).trimEnd()}\n\n${stringify({ [table]: merged })}`;
   }
+  const replaced = statements.filter(
+    (each) => each.table === table && each.key !== undefined && Object.hasOwn(values, each.key),
+  );
+  const added = [...replaced.flatMap((each) => commentsIn(each.text)), stringify(values).trimEnd()];
   return statements
-    .flatMap((each) => {
-      if (each === header) return [each.text, stringify(values).trimEnd()];
-      const isReplaced = each.table === table && each.key !== undefined && Object.hasOwn(values, each.key);
-      return isReplaced ? commentsIn(each.text) : [each.text];
-    })
+    .filter((each) => !replaced.includes(each))
+    .flatMap((each) => (each === header ? [each.text, ...added] : each.text))
     .join('\n');
 }
 
