@@ -32,3 +32,10 @@ it('keeps the comments of a replaced key, and takes no `#` in a string for one',
     '[bridge]\n# the desk\nname = "b"\nslots = 2\n',
   );
 });
+
+it('replaces each key below its own comments, and adds new keys below the header', () => {
+  const text = '[bridge]\nslots = 2\n# ours\nca_file = "a" # until May\ngateway = "b"\n';
+  expect(withKeys(text, 'bridge', { gateway: 'c', device_id: 'd', ca_file: 'e' })).toBe(
+    '[bridge]\ndevice_id = "d"\nslots = 2\n# ours\n# until May\nca_file = "e"\ngateway = "c"\n',
+  );
+});

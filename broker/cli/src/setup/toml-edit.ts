@@ -31,7 +31,7 @@ export function withTopKey(text: string, key: string, value: readonly string[]):
   return lines.toSpliced(at, 0, line, '').join('\n');
 }
 
-/** Sets keys of a table, which is added if it is missing. */
+/** Sets keys of a table, which is added if it is missing. An existing key keeps its position, below its comments. */
 export function withKeys(text: string, table: string, values: Values): string {
   const statements = statementsOf(text);
   const header = statements.find((each) => each.kind === 'header' && each.table === table);
@@ -40,13 +40,16 @@ export function withKeys(text: string, table: string, values: Values): string {
     const merged = { ...(parse(text)[table] as object | undefined), ...values };
     return `${withoutTable(text, table).trimEnd()}\n\n${stringify({ [table]: merged })}`;
   }
-  const replaced = statements.filter(
-    (each) => each.table === table && each.key !== undefined && Object.hasOwn(values, each.key),
-  );
-  const added = [...replaced.flatMap((each) => commentsIn(each.text)), stringify(values).trimEnd()];
+  const keys = Object.keys(values);
+  const linesOf = (key: string): string[] =>
+    values[key] === undefined ? [] : [stringify({ [key]: values[key] }).trimEnd()];
+  const added = keys.filter((key) => !statements.some((each) => each.table === table && each.key === key));
   return statements
-    .filter((each) => !replaced.includes(each))
-    .flatMap((each) => (each === header ? [each.text, ...added] : each.text))
+    .flatMap((each) => {
+      if (each === header) return [each.text, ...added.flatMap(linesOf)];
+      if (each.table !== table || each.key === undefined || !keys.includes(each.key)) return [each.text];
+      return [...commentsIn(each.text), ...linesOf(each.key)];
+    })
     .join('\n');
 }
 
