@@ -32,8 +32,8 @@ export async function changePriority(words: readonly string[], options: Priority
     const found = filter
       ? await selectJobs(client, { ...filter, states: ['waiting'] }, runs)
       : { jobs: await findJobs(client, ids), foreign: 0 };
-    // Change the oldest job first if the priority is above the default, or a later job could start before an earlier
-    // one has its new priority.
+    // If a filter chose the jobs and the priority is above the default, change the oldest job first, or a later job
+    // could start before an earlier one has its new priority.
     const jobs = filter && priority > 0 ? found.jobs.toReversed() : found.jobs;
     const refusals = await inBatches(jobs, (job) => change(client, job, priority));
     const running = filter ? (await selectJobs(client, { ...filter, states: ['running'] }, runs)).jobs : [];
