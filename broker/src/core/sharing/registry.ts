@@ -38,11 +38,19 @@ export function needsLiveRegistry({ runtimeId }: Peer): boolean {
 export function registryChanged(core: Core): void {
   if (core.registrySubscribers.size === 0 || core.registryDirty) return;
   core.registryDirty = true;
-  const next = core.registrySentAt + core.settings.registryIntervalMs;
-  core.timers.at(Math.max(core.now.mono, next), () => sendRegistry(core));
+  core.timers.at(Math.max(core.now.mono, nextUpdateAt(core)), () => sendDueRegistry(core));
 }
 
-function sendRegistry(core: Core): void {
+function nextUpdateAt({ registrySentAt, settings }: Core): number {
+  return registrySentAt + settings.registryIntervalMs;
+}
+
+/**
+ * Sends the scheduled update if it is due. Each commit batch ends with this, so that a bridge learns of a withdrawn
+ * task before it reacts to a job's outcome from the same batch by claiming another job.
+ */
+export function sendDueRegistry(core: Core): void {
+  if (!core.registryDirty || core.now.mono < nextUpdateAt(core)) return;
   core.registryDirty = false;
   core.registrySentAt = core.now.mono;
   const fields = new Map<string, string>();
