@@ -46,10 +46,16 @@ function nextUpdateAt({ registrySentAt, settings }: Core): number {
 }
 
 /**
- * Sends the scheduled update if it is due. Each commit batch ends with this, so that a bridge learns of a withdrawn
- * task before it reacts to a job's outcome from the same batch by claiming another job.
+ * Sends a due update at once if a job has ended in this commit batch, because a bridge reacts to the outcome by claiming
+ * another job, whose task may just have been withdrawn. Otherwise the update waits for its timer, which combines an
+ * executor's quick changes.
  */
-export function sendDueRegistry(core: Core): void {
+export function announceWithOutcomes(core: Core): void {
+  if (core.registryDirty && [...core.records.jobs].some(({ completedAt }) => completedAt !== null))
+    sendDueRegistry(core);
+}
+
+function sendDueRegistry(core: Core): void {
   if (!core.registryDirty || core.now.mono < nextUpdateAt(core)) return;
   core.registryDirty = false;
   core.registrySentAt = core.now.mono;
