@@ -27,7 +27,7 @@ import { requestReceived, requestUnusable, type UnusableRequest } from './reques
 import { clockSetBack } from './schedules/schedules.js';
 import { continueClosing, directoryRemoved } from './sessions/sessions.js';
 import { readGate, renewTerms } from './sharing/policy.js';
-import { announceWithOutcomes, spaceMeasured } from './sharing/registry.js';
+import { spaceMeasured } from './sharing/registry.js';
 import { restoreResidents } from './sharing/residents.js';
 import { registerUnstarted } from './sharing/standby.js';
 import { Core, type Degraded, disconnect } from './state.js';
@@ -178,7 +178,6 @@ export class Engine {
     const core = this.#core;
     dispatch(core);
     continueClosing(core);
-    announceWithOutcomes(core);
     for (const job of core.records.jobs) recordTaskName(core, job);
     core.repliedChars = 0;
     return { records: core.records, effects: core.effects };

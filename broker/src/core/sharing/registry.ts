@@ -38,25 +38,11 @@ export function needsLiveRegistry({ runtimeId }: Peer): boolean {
 export function registryChanged(core: Core): void {
   if (core.registrySubscribers.size === 0 || core.registryDirty) return;
   core.registryDirty = true;
-  core.timers.at(Math.max(core.now.mono, nextUpdateAt(core)), () => sendDueRegistry(core));
+  const next = core.registrySentAt + core.settings.registryIntervalMs;
+  core.timers.at(Math.max(core.now.mono, next), () => sendRegistry(core));
 }
 
-function nextUpdateAt({ registrySentAt, settings }: Core): number {
-  return registrySentAt + settings.registryIntervalMs;
-}
-
-/**
- * Sends a due update at once if a job has ended in this commit batch, because a bridge reacts to the outcome by claiming
- * another job, whose task may just have been withdrawn. Otherwise the update waits for its timer, which combines an
- * executor's quick changes.
- */
-export function announceWithOutcomes(core: Core): void {
-  if (core.registryDirty && [...core.records.jobs].some(({ completedAt }) => completedAt !== null))
-    sendDueRegistry(core);
-}
-
-function sendDueRegistry(core: Core): void {
-  if (!core.registryDirty || core.now.mono < nextUpdateAt(core)) return;
+function sendRegistry(core: Core): void {
   core.registryDirty = false;
   core.registrySentAt = core.now.mono;
   const fields = new Map<string, string>();
