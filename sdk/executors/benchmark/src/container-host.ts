@@ -67,6 +67,11 @@ export class HostWatch {
     await Promise.all([...this.#bySocket.values()].flatMap(({ removals, guard }) => [removals.close(), guard.stop()]));
   }
 
+  /** Whether the last check found no usable container engine. */
+  get hasFault(): boolean {
+    return this.#reported !== undefined && 'fix' in this.#reported;
+  }
+
   /** Runs the trial container again. If the outcome has changed, `onChange` is called before this resolves. */
   recheck(): Promise<void> {
     return this.#checkInTurn(true);

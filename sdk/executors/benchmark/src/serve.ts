@@ -6,6 +6,7 @@
  * and on shutdown this file itself stops the benchmark and reports it as failed.
  */
 import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { refused } from '@reelhost/containers/engine';
 import type { Logger } from '@reelhost/daemon';
 import { BENCHMARK_TASK, type BenchmarkResult, PREPARE_TASK } from '@reelhost/daemon/benchmark';
@@ -27,6 +28,11 @@ const STOP_GRACE_MS = Number(process.env['REELHOST_STOP_GRACE_MS'] || 5_000);
  * adds time to it.
  */
 const ENDLESS_MS = 2 ** 30;
+/**
+ * How long a failed job's outcome is held back after the benchmark task has been withdrawn. The broker reports an
+ * outcome at once, but by default a withdrawal up to 250 ms later, and a bridge would claim another job in between.
+ */
+const WITHDRAWAL_NOTICE_MS = 500;
 
 /** Resolves when a signal has ended the executor. */
 export async function serve(options: Options, log: Logger): Promise<void> {
@@ -128,7 +134,9 @@ function handlerOf(
       else log.warn({ ...fields, code: failure.code }, failure.message);
     };
     const recheck = async (): Promise<void> => {
-      if (!context.signal.aborted) await Promise.race([watch.recheck(), once(context.signal, 'abort')]);
+      const { signal } = context;
+      if (!signal.aborted) await Promise.race([watch.recheck(), once(signal, 'abort')]);
+      if (watch.hasFault) await sleep(WITHDRAWAL_NOTICE_MS, undefined, { signal }).catch(() => undefined);
     };
     try {
       const result = await work(args, context);
