@@ -100,7 +100,9 @@ export async function serve(options: Options, log: Logger): Promise<void> {
     const interrupt = (): void =>
       running?.abort(new TaskError('interrupted', 'the host was shut down during the benchmark'));
     setTimeout(interrupt, executor.state === 'stopping' ? 0 : STOP_GRACE_MS).unref();
-    void executor.stop({ graceMs: running === undefined ? 0 : ENDLESS_MS });
+    // An outcome that is being held back needs a grace period, or the SDK would report its job as interrupted.
+    const noticeMs = watch.hasFault ? 2 * WITHDRAWAL_NOTICE_MS : 0;
+    void executor.stop({ graceMs: running === undefined ? noticeMs : ENDLESS_MS });
   });
   const closed = new AbortController();
   const watch = new HostWatch(options, log, offer, closed.signal);
