@@ -1,8 +1,9 @@
 /** `pause --now` with real processes, whose states come from /proc. Each case has its own host. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { constants } from 'node:os';
 import { setTimeout as wait } from 'node:timers/promises';
 import { writeHostFile } from '@reelhost/daemon/host-files';
-import { requires, until } from '@reelhost/fixtures/harness';
+import { procFile, requires, until } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ChunkHost, LONG_WAIT } from '../../tests/chunk-host.js';
 
@@ -21,13 +22,18 @@ name = "exempt"
 command = ["sh", "job.sh", "exempt"]
 ignore_pause = true
 `;
+const SIGSTOP_BIT = 1n << BigInt(constants.signals.SIGSTOP - 1);
 let host: ChunkHost;
 
-/** `T` is stopped. A zombie counts as gone. */
+/**
+ * A zombie counts as gone. A pending SIGSTOP counts as stopped, because a shell whose child was stopped between vfork
+ * and exec stays in state D. The signal is read before the state, so a process that stops in between is not missed.
+ */
 function stateOf(pid: number): string {
-  const path = `/proc/${pid}/stat`;
-  const state = existsSync(path) ? /\) (\w)/.exec(readFileSync(path, 'utf8'))?.[1] : 'Z';
-  return state === 'Z' ? 'gone' : state === 'T' ? 'stopped' : 'running';
+  const field = (name: string) => new RegExp(`^${name}:\\t(\\w+)`, 'm').exec(procFile(pid, 'status'))?.[1];
+  const isStopPending = (BigInt(`0x${field('ShdPnd') ?? 0}`) & SIGSTOP_BIT) !== 0n;
+  const state = field('State') ?? 'Z';
+  return state === 'Z' ? 'gone' : state === 'T' || isStopPending ? 'stopped' : 'running';
 }
 
 async function start(name: string, line = `submit -- sh job.sh ${name}`) {
