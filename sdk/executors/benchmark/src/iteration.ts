@@ -15,6 +15,7 @@ import type { BenchmarkIteration } from '@reelhost/daemon/benchmark';
 import { awakeClock } from '@reelhost/daemon/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { ReadyHost } from './container-host.js';
+import { watchEngineStop } from './engine-stop.js';
 import type { Job } from './job.js';
 
 /** 128 + SIGKILL. */
@@ -83,6 +84,7 @@ export async function runIteration(host: ReadyHost, plan: IterationPlan, signal:
     );
   };
   try {
+    const engineStop = watchEngineStop(host.engine, name, running);
     watchDisk(checkDisk, running).catch((reason: unknown) => over.abort(reason));
     end = await runAndKeep(host, name, container, {
       argv: container.argv,
@@ -99,6 +101,8 @@ export async function runIteration(host: ReadyHost, plan: IterationPlan, signal:
         'container_unavailable',
         'the container engine was unreachable during the benchmark, and output may be lost',
       );
+    if (end.exitCode === KILLED && engineStop.wasSeen)
+      throw new TaskError('interrupted', 'the container engine was stopped during the benchmark');
     const notExecuted = end.exitCode === 1 && NOT_EXECUTED.exec(stderr.within(FRAME_BYTES).text);
     if (notExecuted) {
       end = { ...end, exitCode: notExecuted[1] === undefined ? 126 : 127 };
