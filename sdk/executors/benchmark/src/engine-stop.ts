@@ -8,6 +8,7 @@ import type { Engine } from '@reelhost/containers/engine';
 /**
  * Follows the events of the container `name`, which need not exist yet, until `signal` aborts. `wasSeen` becomes true
  * when the engine closes the connection after a `kill` event. It stays false if the engine provides no events.
+ * The open connection delays Docker's shutdown by about 5 s.
  */
 export function watchEngineStop(engine: Engine, name: string, signal: AbortSignal): { readonly wasSeen: boolean } {
   const stop = { wasSeen: false };
