@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Engine } from '@reelhost/containers/engine';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, it } from 'vitest';
@@ -31,6 +32,9 @@ it('closes its connection when the container exits by itself, so that the engine
 
 it('reports a stop if the engine kills the container and then closes the connection', async () => {
   const { stop, response } = await watchEvents('kill', 'die');
+  // A `docker kill` causes the same events, so they alone must prove nothing.
+  await sleep(200);
+  expect([response.closed, stop.wasSeen]).toEqual([false, false]);
   response.end();
   await expect.poll(() => stop.wasSeen, { timeout: 10_000 }).toBe(true);
 });

@@ -6,9 +6,9 @@ import type { Readable } from 'node:stream';
 import type { Engine } from '@reelhost/containers/engine';
 
 /**
- * Follows the events of the container `name`, which need not exist yet, until `signal` aborts. `wasSeen` becomes true
- * when the engine closes the connection after a `kill` event. It stays false if the engine provides no events.
- * After a `kill` event, the open connection delays Docker's shutdown by about 5 s.
+ * Follows the events of the container `name`, which need not exist yet, until `signal` aborts or the container exits
+ * by itself. `wasSeen` becomes true when the engine closes the connection after a `kill` event. It stays false if the
+ * engine provides no events. After a `kill` event, the open connection delays Docker's shutdown by about 5 s.
  */
 export function watchEngineStop(engine: Engine, name: string, signal: AbortSignal): { readonly wasSeen: boolean } {
   const stop = { wasSeen: false };
