@@ -1,11 +1,13 @@
 /** Stops that meet each other, and `up` that takes over, while a job runs that may not run again. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { until } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { User } from '../../tests/user.js';
 import { askToStop } from '../client/host/requests.js';
 import { readUpStatus } from '../client/state-dir/status-file.js';
 
+const REELHOST = fileURLToPath(new URL('../../bin/reelhost.js', import.meta.url));
 const CONFIG = `[[task]]
 name = "long"
 command = ["sh", "-c", "touch ~/began; until [ -e ~/end ]; do sleep 0.1; done"]
@@ -67,6 +69,29 @@ it('a stop for a host that has ended meanwhile leaves the next host running', as
   await user.ok('reload');
   await user.ok('reload');
   expect(readUpStatus(stateDir)).toMatchObject({ stopping: false });
+}, 180_000);
+
+it('stop --now does not kill a host that has already stopped and is about to exit', async () => {
+  // The host's process outlasts its stop until the file `end` exists.
+  const slowExit = `import { existsSync } from 'node:fs';
+const timer = setInterval(() => existsSync('${user.dir}/end') && clearInterval(timer), 50);`;
+  // After its first signal, the command continues only when the host has removed its status file.
+  const slowStop = `import { execSync } from 'node:child_process';
+const { kill } = process;
+process.kill = (pid, signal) => {
+  kill.call(process, pid, signal);
+  if (signal === 'SIGINT') execSync('while [ -e home/state/up.status.json ]; do sleep 0.05; done; touch waited');
+  return true;
+};`;
+  user.write('slow-exit.mjs', slowExit);
+  user.write('slow-stop.mjs', slowStop);
+  const up = user.spawn(process.execPath, '--import', './slow-exit.mjs', REELHOST, 'up');
+  await up.says('broker.ready');
+  const stop = await user.spawn(process.execPath, '--import', './slow-stop.mjs', REELHOST, 'stop', '--now').ended;
+  expect(stop.code, stop.err).toBe(0);
+  expect(existsSync(`${user.dir}/waited`)).toBe(true);
+  user.write('end');
+  expect((await up.ended).code).toBe(0);
 }, 180_000);
 
 it('a second Ctrl-C waits for no job', async () => {

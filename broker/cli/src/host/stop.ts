@@ -54,9 +54,11 @@ export async function stop(options: StopOptions): Promise<number> {
   while (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)) && Date.now() < until) await wait(POLL_MS);
   if (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)))
     printNotice(`reelhost up (process ${up.pid}) has not confirmed the stop yet; the request stays pending`);
-  if (patience === 'none') signalUp(up, 'SIGTERM');
+  // Skip the SIGTERM once `up` has removed its status file. It has then stopped and no longer catches signals, so the
+  // signal would kill it just before its exit.
+  if (patience === 'none' && readUpStatus(stateDir) !== null) signalUp(up, 'SIGTERM');
   // Make the broker read the policy that `up` has written for the stop, because it starts queued jobs until then.
-  else if (local !== null) await rereadGate(socket);
+  if (patience !== 'none' && local !== null) await rereadGate(socket);
   if (options.json !== true) {
     if (patience === 'none') print('reelhost is stopping');
     else if (wasStopping) print('reelhost is already stopping; "reelhost stop --now" waits for no job');
