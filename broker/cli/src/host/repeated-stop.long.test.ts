@@ -71,16 +71,21 @@ it('a stop for a host that has ended meanwhile leaves the next host running', as
   expect(readUpStatus(stateDir)).toMatchObject({ stopping: false });
 }, 180_000);
 
-it('stop --now does not kill a host that has already stopped and is about to exit', async () => {
-  // The host's process outlasts its stop until the file `end` exists.
+it.for([
+  ['lets a host exit that has already stopped', 'end', { exitCode: 0, signalCode: null }],
+  ['ends a host that has already stopped but never exits', 'never', { exitCode: null, signalCode: 'SIGTERM' }],
+] as const)('stop --now %s', { timeout: 180_000 }, async ([, exitFile, exit]) => {
+  // The host's process outlasts its stop until `exitFile` exists.
   const slowExit = `import { existsSync } from 'node:fs';
-const timer = setInterval(() => existsSync('${user.dir}/end') && clearInterval(timer), 50);`;
-  // After its first signal, the command continues only when the host has removed its status file.
+const timer = setInterval(() => existsSync('${user.dir}/${exitFile}') && clearInterval(timer), 50);`;
+  // After its first signal, the command blocks until the host has stopped. It creates `end` when it next waits.
   const slowStop = `import { execSync } from 'node:child_process';
 const { kill } = process;
 process.kill = (pid, signal) => {
   kill.call(process, pid, signal);
-  if (signal === 'SIGINT') execSync('while [ -e home/state/up.status.json ]; do sleep 0.05; done; touch waited');
+  if (signal !== 'SIGINT') return true;
+  execSync('while [ -e home/state/up.status.json ]; do sleep 0.05; done');
+  setTimeout(() => execSync('touch end'));
   return true;
 };`;
   user.write('slow-exit.mjs', slowExit);
@@ -89,10 +94,10 @@ process.kill = (pid, signal) => {
   await up.says('broker.ready');
   const stop = await user.spawn(process.execPath, '--import', './slow-stop.mjs', REELHOST, 'stop', '--now').ended;
   expect(stop.code, stop.err).toBe(0);
-  expect(existsSync(`${user.dir}/waited`)).toBe(true);
-  user.write('end');
-  expect((await up.ended).code).toBe(0);
-}, 180_000);
+  expect(existsSync(`${user.dir}/end`)).toBe(true);
+  await up.ended;
+  expect({ exitCode: up.child.exitCode, signalCode: up.child.signalCode }).toEqual(exit);
+});
 
 it('a second Ctrl-C waits for no job', async () => {
   const up = user.start('up');

@@ -25,7 +25,7 @@ import { unfinishedLines } from './stop-outcome.js';
 import { askWhatRuns, outageLines, toStartLines } from './work-left.js';
 
 const POLL_MS = 100;
-/** How long to wait for `up` to show in its status that it is stopping. */
+/** How long to wait for `up` to show in its status that it is stopping, or to exit once it has stopped. */
 const HEARD_WITHIN_MS = 5_000;
 const JOBS_UNKNOWN = 'its broker does not answer, so it is not known yet which jobs it finishes first';
 const KEEPS_STEPS = 'steps that are done by then do not run again';
@@ -54,11 +54,9 @@ export async function stop(options: StopOptions): Promise<number> {
   while (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)) && Date.now() < until) await wait(POLL_MS);
   if (isUpAlive(up) && !isUpStopping(readUpStatus(stateDir)))
     printNotice(`reelhost up (process ${up.pid}) has not confirmed the stop yet; the request stays pending`);
-  // Skip the SIGTERM once `up` has removed its status file. It has then stopped and no longer catches signals, so the
-  // signal would kill it just before its exit.
-  if (patience === 'none' && readUpStatus(stateDir) !== null) signalUp(up, 'SIGTERM');
+  if (patience === 'none') await force(stateDir, up, until);
   // Make the broker read the policy that `up` has written for the stop, because it starts queued jobs until then.
-  if (patience !== 'none' && local !== null) await rereadGate(socket);
+  else if (local !== null) await rereadGate(socket);
   if (options.json !== true) {
     if (patience === 'none') print('reelhost is stopping');
     else if (wasStopping) print('reelhost is already stopping; "reelhost stop --now" waits for no job');
@@ -93,6 +91,15 @@ export async function stop(options: StopOptions): Promise<number> {
   if (options.wait === true)
     for (const line of await unfinishedLines({ stateDir, socket }, local?.outerIds ?? [])) printNotice(line);
   return ExitCode.done;
+}
+
+/**
+ * Forces a stop with SIGTERM. If the status file is gone, `up` first gets until `exitBy` to exit by itself. It removes
+ * that file when it has stopped and no longer catches signals, so SIGTERM would kill it.
+ */
+async function force(stateDir: string, up: UpStatus, exitBy: number): Promise<void> {
+  while (isUpAlive(up) && readUpStatus(stateDir) === null && Date.now() < exitBy) await wait(POLL_MS);
+  signalUp(up, 'SIGTERM');
 }
 
 /** Counts the local jobs that the stop waits for (`awaited`), and those that get only `stop_sec` to end (`limited`). */
