@@ -12,6 +12,8 @@ const CONFIG = `[[task]]
 name = "long"
 command = ["sh", "-c", "touch ~/began; until [ -e ~/end ]; do sleep 0.1; done"]
 `;
+/** A command that imports this module reaches none of its deadlines, however slow the machine is. */
+const FROZEN_CLOCK = 'const now = Date.now(); Date.now = () => now;';
 const LONG_WAIT = { timeoutMs: 90_000 };
 
 let user: User;
@@ -89,7 +91,7 @@ process.kill = (pid, signal) => {
   return true;
 };`;
   user.write('slow-exit.mjs', slowExit);
-  user.write('slow-stop.mjs', slowStop);
+  user.write('slow-stop.mjs', exitFile === 'end' ? slowStop + FROZEN_CLOCK : slowStop);
   const up = user.spawn(process.execPath, '--import', './slow-exit.mjs', REELHOST, 'up');
   await up.says('broker.ready');
   const stop = await user.spawn(process.execPath, '--import', './slow-stop.mjs', REELHOST, 'stop', '--now').ended;
@@ -98,6 +100,16 @@ process.kill = (pid, signal) => {
   await up.ended;
   expect({ exitCode: up.child.exitCode, signalCode: up.child.signalCode }).toEqual(exit);
 });
+
+it('stop --now forces a busy host without waiting for a deadline', async () => {
+  const up = user.start('up');
+  await up.says('broker.ready');
+  await startJob();
+  user.write('frozen.mjs', FROZEN_CLOCK);
+  const stop = await user.spawn(process.execPath, '--import', './frozen.mjs', REELHOST, 'stop', '--now').ended;
+  expect(stop.code, stop.err).toBe(0);
+  expect(await up.ended).toMatchObject({ code: 0, err: expect.stringContaining('up.hurries') });
+}, 180_000);
 
 it('a second Ctrl-C waits for no job', async () => {
   const up = user.start('up');

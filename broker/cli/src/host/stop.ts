@@ -94,11 +94,11 @@ export async function stop(options: StopOptions): Promise<number> {
 }
 
 /**
- * Forces a stop with SIGTERM. If the status file is gone, `up` first gets until `exitBy` to exit by itself. It removes
- * that file when it has stopped and no longer catches signals, so SIGTERM would kill it.
+ * Forces a stop with SIGTERM. If the status file is gone or is another host's, `up` first gets until `exitBy` to exit by
+ * itself. A host that has stopped removes that file and no longer catches signals, so SIGTERM would kill it.
  */
 async function force(stateDir: string, up: UpStatus, exitBy: number): Promise<void> {
-  while (isUpAlive(up) && readUpStatus(stateDir) === null && Date.now() < exitBy) await wait(POLL_MS);
+  while (isUpAlive(up) && readUpStatus(stateDir)?.pid !== up.pid && Date.now() < exitBy) await wait(POLL_MS);
   signalUp(up, 'SIGTERM');
 }
 

@@ -86,8 +86,9 @@ export async function runHost(
   } finally {
     status.end();
     await watches.end();
-    stop.end();
+    // Remove the status file before the signal handlers, because `stop --now` sends SIGTERM while that file exists.
     removeUpStatus(stateDir);
+    stop.end();
   }
   log(stop.exitCode === ExitCode.done ? 'info' : 'error', 'up.stopped', { exitCode: stop.exitCode });
   return stop.exitCode;
