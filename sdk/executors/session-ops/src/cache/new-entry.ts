@@ -56,13 +56,19 @@ export class NewEntry {
     this.#file = file;
   }
 
-  /** @throws EEXIST if another download is writing the same entry, or another error of the file system */
+  /**
+   * Creates the entry's unfinished file. Call `reserve` next.
+   * @throws EEXIST if another download is writing the same entry, or another error of the file system
+   */
   static async begin(plan: EntryPlan): Promise<NewEntry> {
-    const entry = new NewEntry(plan, await open(plan.unfinishedPath, 'wx', 0o600));
-    await entry.#whileWanted(async (file) => {
-      await entry.#grow(file, plan.declaredBytes ?? 0);
+    return new NewEntry(plan, await open(plan.unfinishedPath, 'wx', 0o600));
+  }
+
+  /** Makes space in the cache for the declared length, which may evict other entries. */
+  reserve(): Promise<void> {
+    return this.#whileWanted(async (file) => {
+      await this.#grow(file, this.plan.declaredBytes ?? 0);
     });
-    return entry;
   }
 
   /**

@@ -335,6 +335,47 @@ describe('two jobs that stage one object at once', () => {
     kit.put('/a', B);
     await expectStaged(kit.stage('/a'), B);
   });
+
+  /** Starts a second job, and lets the first one end before the store has answered the second. */
+  async function answerLate(args = {}) {
+    kit.scripted.push(() => undefined);
+    const staging = kit.stage('/a', args);
+    await until(() => kit.requests.length === 2);
+    rest();
+    await expectStaged(first, A);
+    return { staging, response: kit.requests[1].response };
+  }
+
+  it.each([undefined, 150_000])(
+    'the second uses an entry that was finished during its request, with a limit of %s bytes',
+    async (limitBytes) => {
+      kit.limitBytes = limitBytes;
+      const { staging, response } = await answerLate();
+      // A job that reads this body gets the wrong bytes.
+      response.writeHead(200, { etag: ETAG, 'content-length': B.length }).end(B);
+      await expectStaged(staging, A);
+      expect([kit.requests.length, kit.files().length]).toEqual([2, 1]);
+    },
+  );
+
+  it.each([
+    ['ETag', `"${digestOf(B, 'md5')}"`, {}],
+    ['expected digest', ETAG, { sha256: digestOf(B) }],
+  ])('the second keeps its own response if such an entry has another %s', async (_what, etag, args) => {
+    const { staging, response } = await answerLate(args);
+    response.writeHead(200, { etag, 'content-length': B.length }).end(B);
+    await expectStaged(staging, B);
+    expect([kit.requests.length, kit.files().length]).toEqual([2, 1]);
+  });
+
+  it('the second downloads the object if such an entry is damaged', async () => {
+    const { staging, response } = await answerLate();
+    writeFileSync(kit.files()[0], Buffer.alloc(A.length), { flag: 'r+' });
+    response.writeHead(200, { etag: ETAG, 'content-length': A.length }).end(A);
+    await expectStaged(staging, A);
+    await expectStaged(kit.stage('/a'), A);
+    expect([kit.statuses().at(-1), kit.files().length]).toEqual([304, 1]);
+  });
 });
 
 describe('the limit', () => {

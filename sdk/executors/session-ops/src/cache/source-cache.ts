@@ -140,6 +140,14 @@ export class SourceSlot {
     return (sharedName === undefined ? undefined : await this.#open(sharedName)) ?? this.#open(name);
   }
 
+  /** Like `open`, but returns the entry only if the headers of the store's response confirm it. */
+  async openConfirmed(headers: IncomingHttpHeaders): Promise<CachedSource | undefined> {
+    const cached = await this.open();
+    if (cached?.isConfirmedBy(headers)) return cached;
+    await cached?.close();
+    return undefined;
+  }
+
   /**
    * Returns a check that compares the cached content with the digest in its ETag, which the caller must run when it
    * uses the entry. Returns undefined if the entry is already marked as validated, if the op names the SHA-256 that it
@@ -166,12 +174,14 @@ export class SourceSlot {
 
   /**
    * Begins a cache entry for the body of a 200 response, if the body may be cached and fits. If another download has
-   * already begun that entry, it returns that download.
+   * already begun that entry, it returns that download. With `mayUseEntry`, it returns the finished entry if another
+   * download has just completed it, and the caller closes that entry.
    */
   async begin(
     headers: IncomingHttpHeaders,
     declaredBytes: number | undefined,
-  ): Promise<NewEntry | OtherDownload | undefined> {
+    mayUseEntry = false,
+  ): Promise<NewEntry | OtherDownload | CachedSource | undefined> {
     const etag = keepableEtag(headers);
     if (etag === undefined || (declaredBytes ?? 0) + TRAILER_BYTES > this.limitBytes) return undefined;
     const { name, sharedName = name, isByContent, group } = this.key;
@@ -188,7 +198,7 @@ export class SourceSlot {
     try {
       makePrivateFolder(this.cache.folder.path, { flush: false });
       if (progressOf(unfinishedPath) === 'stalled') this.#remove(unfinishedPath);
-      return await NewEntry.begin({
+      const entry = await NewEntry.begin({
         path,
         unfinishedPath,
         etag,
@@ -201,6 +211,11 @@ export class SourceSlot {
         admit: (bytes) => this.#admit(bytes, declaredBytes ?? 0, !isDoubted),
         onFailure: (error) => this.cache.noteFailure(error),
       });
+      // Look for a finished entry only now, when no other download of this version is running. Do so before `reserve`,
+      // which could evict it.
+      const finished = mayUseEntry ? await this.openConfirmed(headers) : undefined;
+      await (finished === undefined ? entry.reserve() : entry.close());
+      return finished ?? entry;
     } catch (error) {
       const { code, syscall } = error as NodeJS.ErrnoException;
       if (code === 'EEXIST' && syscall === 'open') {

@@ -17,7 +17,7 @@ import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { answeredPart } from '@reelhost/media/internal';
 import { TaskError } from '@reelhost/sdk';
 import { forbidsKeeping } from '../cache/cache-rules.js';
-import type { CachedSource } from '../cache/cached-source.js';
+import { CachedSource } from '../cache/cached-source.js';
 import { MIN_PINNED_BYTES } from '../cache/entry-content.js';
 import { NewEntry } from '../cache/new-entry.js';
 import type { OtherDownload, SourceCache, SourceSlot } from '../cache/source-cache.js';
@@ -164,7 +164,11 @@ class Download {
   async #begin(response: IncomingMessage): Promise<TransferResult | undefined> {
     const declared = declaredLength(response);
     await this.#admit(declared);
-    const entry = await this.#slot?.begin(response.headers, declared);
+    const entry = await this.#slot?.begin(response.headers, declared, this.#mayUseEntry);
+    if (entry instanceof CachedSource) {
+      response.destroy();
+      return this.#copy(entry, response.headers).finally(() => entry.close());
+    }
     if (entry instanceof NewEntry) this.#entry = entry;
     else if (entry !== undefined && this.#mayUseEntry && this.#waits < MAX_WAITS) {
       response.destroy();
@@ -215,12 +219,8 @@ class Download {
     const { signal, onBytes } = this.request;
     this.#waits += 1;
     await other.ended(signal, (bytes) => onBytes?.(Math.min(bytes, declared ?? bytes), declared));
-    const cached = await this.#slot?.open();
-    try {
-      return cached?.isConfirmedBy(headers) ? await this.#copy(cached, headers) : undefined;
-    } finally {
-      await cached?.close();
-    }
+    const cached = await this.#slot?.openConfirmed(headers);
+    return cached && this.#copy(cached, headers).finally(() => cached.close());
   }
 
   /**
