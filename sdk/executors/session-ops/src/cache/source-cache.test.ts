@@ -351,20 +351,21 @@ describe('two jobs that stage one object at once', () => {
     async (limitBytes) => {
       kit.limitBytes = limitBytes;
       const { staging, response } = await answerLate();
-      // A job that reads this body gets the wrong bytes.
-      response.writeHead(200, { etag: ETAG, 'content-length': B.length }).end(B);
+      response.writeHead(200, { etag: ETAG, 'content-length': A.length }).flushHeaders();
+      await until(() => response.destroyed);
       await expectStaged(staging, A);
       expect([kit.requests.length, kit.files().length]).toEqual([2, 1]);
     },
   );
 
   it.each([
-    ['ETag', `"${digestOf(B, 'md5')}"`, {}],
-    ['expected digest', ETAG, { sha256: digestOf(B) }],
-  ])('the second keeps its own response if such an entry has another %s', async (_what, etag, args) => {
+    ['ETag', `"${digestOf(B, 'md5')}"`, {}, B],
+    ['digest', ETAG, { sha256: digestOf(B) }, B],
+    ['length', ETAG, {}, B.subarray(1)],
+  ])('the second keeps its own response if such an entry has another %s', async (_what, etag, args, body) => {
     const { staging, response } = await answerLate(args);
-    response.writeHead(200, { etag, 'content-length': B.length }).end(B);
-    await expectStaged(staging, B);
+    response.writeHead(200, { etag, 'content-length': body.length }).end(body);
+    await expectStaged(staging, body);
     expect([kit.requests.length, kit.files().length]).toEqual([2, 1]);
   });
 
@@ -378,7 +379,34 @@ describe('two jobs that stage one object at once', () => {
   });
 });
 
+it('a job keeps its own response if an entry that was finished during its request is unchecked', async () => {
+  // The ETag only looks like B's digest. A job that names the SHA-256 caches B without checking the ETag.
+  kit.put('/a', B, { etag: ETAG });
+  kit.scripted.push(() => undefined);
+  const staging = kit.stage('/a');
+  await until(() => kit.requests.length === 1);
+  await kit.stage('/a', { sha256: digestOf(B) });
+  expect(kit.folder.usage().objects).toBe(1);
+  kit.requests[0].response.writeHead(200, { etag: ETAG, 'content-length': B.length }).end(B);
+  await expectStaged(staging, B);
+  expect(kit.requests.length).toBe(2);
+});
+
 describe('the limit', () => {
+  it('is kept while a download runs, because its declared length is reserved at once', async () => {
+    kit.limitBytes = 150_000;
+    kit.put('/b', B);
+    await kit.stage('/b');
+    const [older] = kit.files();
+    kit.scripted.push((_request, response) =>
+      response.writeHead(200, { etag: ETAG, 'content-length': A.length }).flushHeaders(),
+    );
+    const staging = kit.stage('/a');
+    await until(() => !kit.files().includes(older));
+    kit.requests[1].response.end(A);
+    await expectStaged(staging, A);
+  });
+
   it.each([
     ['declared', {}],
     ['unknown', { 'transfer-encoding': 'chunked' }],

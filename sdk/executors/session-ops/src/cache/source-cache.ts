@@ -211,9 +211,9 @@ export class SourceSlot {
         admit: (bytes) => this.#admit(bytes, declaredBytes ?? 0, !isDoubted),
         onFailure: (error) => this.cache.noteFailure(error),
       });
-      // Look for a finished entry only now, when no other download of this version is running. Do so before `reserve`,
-      // which could evict it.
-      const finished = mayUseEntry ? await this.openConfirmed(headers) : undefined;
+      // Look for a finished entry after creating the unfinished file, because a download that held that file has
+      // published its entry by then. Look before `reserve`, which could evict the entry.
+      const finished = mayUseEntry ? await this.#openEqual(headers, declaredBytes) : undefined;
       await (finished === undefined ? entry.reserve() : entry.close());
       return finished ?? entry;
     } catch (error) {
@@ -224,6 +224,19 @@ export class SourceSlot {
       this.cache.noteFailure(error);
       return undefined;
     }
+  }
+
+  /**
+   * Opens the entry if it can replace the body of a 200 response. An entry that still needs `checkOf` cannot, because
+   * the job would have dropped a good response if that check failed.
+   */
+  async #openEqual(headers: IncomingHttpHeaders, declaredBytes: number | undefined): Promise<CachedSource | undefined> {
+    const cached = await this.openConfirmed(headers);
+    if (cached === undefined) return undefined;
+    const { bytes } = cached.facts;
+    if (bytes === (declaredBytes ?? bytes) && this.checkOf(cached, headers) === undefined) return cached;
+    await cached.close();
+    return undefined;
   }
 
   /**
