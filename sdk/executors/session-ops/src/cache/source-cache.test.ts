@@ -369,6 +369,13 @@ describe('two jobs that stage one object at once', () => {
     expect([kit.requests.length, kit.files().length]).toEqual([2, 1]);
   });
 
+  it('the second keeps its own response if that declares no length', async () => {
+    const { staging, response } = await answerLate();
+    response.writeHead(200, { etag: ETAG, 'transfer-encoding': 'chunked' }).end(B.subarray(1));
+    await expectStaged(staging, B.subarray(1));
+    expect(kit.requests.length).toBe(2);
+  });
+
   it('the second downloads the object if such an entry is damaged', async () => {
     const { staging, response } = await answerLate();
     writeFileSync(kit.files()[0], Buffer.alloc(A.length), { flag: 'r+' });

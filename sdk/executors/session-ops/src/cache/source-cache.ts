@@ -227,14 +227,14 @@ export class SourceSlot {
   }
 
   /**
-   * Opens the entry if it can replace the body of a 200 response. An entry that still needs `checkOf` cannot, because
-   * the job would have dropped a good response if that check failed.
+   * Opens the entry if it can replace the body of a 200 response. It must have the response's declared length, because
+   * a store may wrongly keep an ETag after a change. It must not need `checkOf`, because the job would have dropped a
+   * good response if that check failed.
    */
   async #openEqual(headers: IncomingHttpHeaders, declaredBytes: number | undefined): Promise<CachedSource | undefined> {
     const cached = await this.openConfirmed(headers);
     if (cached === undefined) return undefined;
-    const { bytes } = cached.facts;
-    if (bytes === (declaredBytes ?? bytes) && this.checkOf(cached, headers) === undefined) return cached;
+    if (cached.facts.bytes === declaredBytes && this.checkOf(cached, headers) === undefined) return cached;
     await cached.close();
     return undefined;
   }
