@@ -19,9 +19,9 @@ const ENTRIES = {
   broker: ['main'],
   bridge: ['main'],
   'bridge/gateway': ['main'],
-  'sdk/executors/session-ops': ['process/guardian-main', 'transfer/hash-worker'],
-  'sdk/executors/ffmpeg': ['main', 'argv-thread'],
-  'sdk/executors/command': ['main'],
+  'broker/executors/session-ops': ['process/guardian-main', 'transfer/hash-worker'],
+  'broker/executors/ffmpeg': ['main', 'argv-thread'],
+  'broker/executors/command': ['main'],
   'broker/cli': ['main'],
 };
 const OUTSIDE = ['better-sqlite3', '@reelhost/broker/main', '@reelhost/bridge/main', '@reelhost/gateway/main'].concat(

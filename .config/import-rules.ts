@@ -56,12 +56,12 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
   { dir: 'sdk/python', ours: [] },
   { dir: 'sdk/go', ours: [] },
   {
-    dir: 'sdk/executors/command',
+    dir: 'broker/executors/command',
     ours: ['@reelhost/daemon', '@reelhost/engine', '@reelhost/sdk', '@reelhost/session-ops'],
   },
-  { dir: 'sdk/executors/session-ops', ours: ['@reelhost/media', '@reelhost/daemon', '@reelhost/sdk'] },
+  { dir: 'broker/executors/session-ops', ours: ['@reelhost/media', '@reelhost/daemon', '@reelhost/sdk'] },
   {
-    dir: 'sdk/executors/ffmpeg',
+    dir: 'broker/executors/ffmpeg',
     ours: [
       '@reelhost/chunked',
       '@reelhost/media',
@@ -71,13 +71,13 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
       '@reelhost/session-ops',
     ],
   },
-  { dir: 'sdk/executors/containers', ours: ['@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'] },
+  { dir: 'broker/executors/containers', ours: ['@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'] },
   {
-    dir: 'sdk/executors/benchmark',
+    dir: 'broker/executors/benchmark',
     ours: ['@reelhost/containers', '@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'],
   },
   {
-    dir: 'sdk/executors/remotion',
+    dir: 'broker/executors/remotion',
     ours: ['@reelhost/containers', '@reelhost/daemon', '@reelhost/sdk', '@reelhost/session-ops'],
   },
   {
@@ -147,8 +147,8 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'broker/cli/src/client/': ['caller', 'state-dir', 'connect', 'jobs', 'health', 'host', 'progress', 'steps'],
   'broker/cli/src/up/': ['os', 'plan', 'components', 'guest', 'notify', 'host'],
   'sdk/engine/src/': ['core', 'net', 'gateway', 'files', 'restart', 'session', 'media', 'workspace', 'encode'],
-  'sdk/executors/command/src/': ['files', 'program', 'sandbox', 'task', 'fleet'],
-  'sdk/executors/ffmpeg/src/': ['local', 'chunked'],
+  'broker/executors/command/src/': ['files', 'program', 'sandbox', 'task', 'fleet'],
+  'broker/executors/ffmpeg/src/': ['local', 'chunked'],
 };
 
 /** The CLI's folders that are not layers hold commands. No layer imports one, and no two import each other. */

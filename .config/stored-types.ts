@@ -26,6 +26,10 @@ import type { AnnouncedEnds } from '../broker/cli/src/up/notify/announced-ends.j
 import type { CountedEnds } from '../broker/cli/src/up/notify/counted-ends.js';
 import type { StoredLine } from '../broker/cli/src/watch/memory.js';
 import type { Claim } from '../broker/cli/src/watch/out-names.js';
+import type { Sighting } from '../broker/executors/command/src/files/input-history.js';
+import type { InputList } from '../broker/executors/command/src/fleet/inputs/input-list.js';
+import type { TaskReply, TaskRequest } from '../broker/executors/command/src/fleet/task-op.js';
+import type { SourceFacts } from '../broker/executors/session-ops/src/cache/entry-trailer.js';
 import type { Hold, JobError, Schedule, Session, StepRecord, StoredExecution } from '../broker/src/core/index.js';
 import type { OpLists } from '../broker/src/core/model/peer.js';
 import type { ResidentRecord } from '../broker/src/core/model/resident.js';
@@ -39,10 +43,6 @@ import type { EncodeRequest, EncodeResult } from '../sdk/engine/src/encode/reque
 import type { Note as StoredOutputsNote } from '../sdk/engine/src/encode/stored-outputs.js';
 import type { Head, LogRecord } from '../sdk/engine/src/restart/log-records.js';
 import type { Entry as WorkspaceChange } from '../sdk/engine/src/workspace/journal.js';
-import type { Sighting } from '../sdk/executors/command/src/files/input-history.js';
-import type { InputList } from '../sdk/executors/command/src/fleet/inputs/input-list.js';
-import type { TaskReply, TaskRequest } from '../sdk/executors/command/src/fleet/task-op.js';
-import type { SourceFacts } from '../sdk/executors/session-ops/src/cache/entry-trailer.js';
 
 /** The fields `Keys` are stored empty, so their own names count, but the names inside them do not. */
 type WithEmpty<Type, Keys extends keyof Type> = Omit<Type, Keys> & Record<Keys, null>;

@@ -30,7 +30,7 @@ afterEach(() => rmSync(shared, { recursive: true, force: true }));
 
 /** Opens a scratch folder as an ordinary user whose temporary folder is the shared one. @returns its path */
 function openAsVictim(env: Record<string, string> = {}): string {
-  const module = build.path('sdk/executors/session-ops/dist/process/scratch.js');
+  const module = build.path('broker/executors/session-ops/dist/process/scratch.js');
   const script = `const { openScratch } = await import(${JSON.stringify(module)}); console.log(await openScratch('test'));`;
   const node = [build.node, '--input-type=module', '-e', script];
   const user = isRoot ? ['setpriv', `--reuid=${VICTIM}`, `--regid=${VICTIM}`, '--clear-groups'] : [];

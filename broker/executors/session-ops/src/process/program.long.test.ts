@@ -340,7 +340,7 @@ describe('the session directory of an order', () => {
 it.runIf(process.platform === 'linux')('a program gets no descriptor that its executor has inherited', () => {
   writeFileSync(join(base, 'private'), 'canary');
   const from = (name: string) =>
-    `await import(${JSON.stringify(build.path(`sdk/executors/session-ops/dist/process/${name}.js`))})`;
+    `await import(${JSON.stringify(build.path(`broker/executors/session-ops/dist/process/${name}.js`))})`;
   const script = `const { runChild } = ${from('child')}, { runProgram } = ${from('program')};
 const { ResourceWatch, resourceBounds } = ${from('resource-watch')}, { WorkHold } = ${from('work-hold')};
 const { markerSequence, ownerMarker } = ${from('marker')};
@@ -358,7 +358,7 @@ console.log((await runProgram(run, { ...cat, name: 'cat', environment: {} })).ex
 });
 
 it.runIf(process.platform === 'linux')('a program gets no descriptor that the resolver of Node opens later', () => {
-  const covers = JSON.stringify(build.path('sdk/executors/session-ops/dist/process/inherited-files.js'));
+  const covers = JSON.stringify(build.path('broker/executors/session-ops/dist/process/inherited-files.js'));
   const script = `const { coversFrom } = await import(${covers}), { spawnSync } = await import('node:child_process');
 coversFrom(3);
 await import('node:dns');
@@ -370,7 +370,7 @@ spawnSync('sh', ['-c', list], { stdio: ['ignore', 1, 2, ...coversFrom(3)] });`;
 it('an ordinary user can close a session in which a program left closed folders', () => {
   mkdirSync(join(sessionDir, 'closed/inner'), { recursive: true });
   chmodSync(join(sessionDir, 'closed'), 0);
-  const module = build.path('sdk/executors/session-ops/dist/session-task.js');
+  const module = build.path('broker/executors/session-ops/dist/session-task.js');
   const order = JSON.stringify({ op: 'close', args: {}, session: { dir: sessionDir } });
   const script = `const { runSessionOp } = await import(${JSON.stringify(module)}); await runSessionOp({}, ${order}, {}, {});`;
   const node = [build.node, '--input-type=module', '-e', script];
