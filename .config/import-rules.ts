@@ -51,8 +51,6 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
     ours: ['@reelhost/chunked', '@reelhost/daemon', '@reelhost/media', '@reelhost/reelbolt-protocol'],
     onlyExternal: [],
   },
-  { dir: 'sdk/compat/log', ours: ['@reelhost/daemon'], onlyExternal: [] },
-  { dir: 'sdk/compat/bridge-protocol', ours: ['@reelhost/reelbolt-protocol'], onlyExternal: ['zod'] },
   { dir: 'sdk/python', ours: [] },
   { dir: 'sdk/go', ours: [] },
   {

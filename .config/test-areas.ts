@@ -24,14 +24,7 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
     'fixtures/parity',
     'fixtures/reelbolt-media',
   ],
-  packaging: [
-    '.config',
-    'sdk/compat',
-    'fixtures/bench',
-    'fixtures/e2e/packaging',
-    'fixtures/harness',
-    'fixtures/linuxes',
-  ],
+  packaging: ['.config', 'fixtures/bench', 'fixtures/e2e/packaging', 'fixtures/harness', 'fixtures/linuxes'],
 };
 
 /** The files that only `.ci/run all` runs in CI. */

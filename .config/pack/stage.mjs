@@ -23,7 +23,7 @@ const NATIVE = 'better-sqlite3';
 /** Optional for dockerode's ssh2, yet a global install without a compiler fails on it unless we call it optional too. */
 const SSH_ADDON = { 'cpu-features': '0.0.10' };
 /** These bundle the packages of ours that they need, so that one tarball installs with none of ours in a registry. */
-const STANDALONE = [HOST, '@reelhost/sdk', '@reelhost/engine', '@reelhost/log', '@reelhost/bridge-protocol'];
+const STANDALONE = [HOST, '@reelhost/sdk', '@reelhost/engine'];
 
 /** @type {(folder: string) => Manifest} */
 export const manifestIn = (folder) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
