@@ -132,6 +132,13 @@ describe('the reader of imports', () => {
       `import '../client/b.js';`,
       'must not import from client',
     ],
+    [
+      'the local protocol in a planner',
+      'sdk/media/src/a.ts',
+      `import '@reelhost/protocol/internal';`,
+      'must not import',
+    ],
+    ['the local messages in the gateway', 'bridge/gateway/src/a.ts', `import '@reelhost/protocol';`, 'must not import'],
     ['a command in a layer', 'broker/cli/src/client/a.ts', `import '../up/b.js';`, 'must not import a command'],
     ['an undeclared package', 'bridge/src/a.ts', `import ws from 'ws';`, 'is not in bridge/package.json'],
     ['an undeclared type import', 'bridge/src/a.ts', `type A = import('ws').Server;`, 'is not in bridge/package.json'],

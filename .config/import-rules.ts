@@ -118,6 +118,10 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
   },
 ];
 
+/** The helpers of the local protocol. Every package may import them, except those that must stand alone. */
+const PROTOCOL_HELPERS = '@reelhost/protocol/internal';
+const WITHOUT_LOCAL_PROTOCOL = /^(?:sdk\/(?:conformance|media|chunked)$|bridge\/protocols\/)/;
+
 /** Packages in other languages. Only their test files are in TypeScript. */
 const FOREIGN = /^sdk\/(?:go|python)\//;
 
@@ -445,7 +449,8 @@ function checkBare(
     if (name === '@reelhost/fixtures') say(site.line, 'nothing imports fixtures');
     if (name === manifest.name) return;
     const started = rule.starts?.includes(name) === true && site.dynamic;
-    if (!rule.ours.includes(name) && !started) say(site.line, `${rule.dir} must not import ${name}`);
+    const isShared = site.specifier === PROTOCOL_HELPERS && !WITHOUT_LOCAL_PROTOCOL.test(rule.dir);
+    if (!rule.ours.includes(name) && !started && !isShared) say(site.line, `${rule.dir} must not import ${name}`);
     if (!manifest.dependencies.has(name) && !started) say(site.line, `${name} is not in ${rule.dir}/package.json`);
     return;
   }

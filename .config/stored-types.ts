@@ -3,16 +3,16 @@
  * compares their fields with stored-fields.txt. Each label says where the data is stored, so a type or a file may be
  * renamed freely.
  */
-import type { BenchmarkArgs } from '@reelhost/daemon/benchmark';
+import type { BenchmarkArgs } from '@reelhost/daemon/contracts/benchmark';
+import type { OrderedCommand, OrderedEnvironment } from '@reelhost/daemon/contracts/command-order';
 import type {
   BridgeCancelFile,
   BridgeControlFile,
   BridgeStatusFile,
   BrokerAddressFile,
   GuestStatusFile,
-} from '@reelhost/daemon/host-files';
-import type { OrderedCommand, OrderedEnvironment } from '@reelhost/daemon/internal';
-import type { FinishedFile, LocalRunOrder } from '@reelhost/daemon/local-run';
+} from '@reelhost/daemon/contracts/host-files';
+import type { FinishedFile, LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
 import type { HostPolicy } from '@reelhost/protocol';
 import type { Lane } from '../bridge/gateway/src/core/routing.js';
 import type { JobNames } from '../bridge/src/core/work.js';

@@ -4,10 +4,10 @@
  * the gateway, and may do so before the broker is connected.
  */
 import { join } from 'node:path';
-import { eventLog } from '@reelhost/daemon/bounded-log';
-import { ownVersion } from '@reelhost/daemon/own-version';
-import { onStopSignal } from '@reelhost/daemon/stop-signals';
-import { isPausedNow, type WorkGate, watchGate } from '@reelhost/daemon/work-gate';
+import { isPausedNow, type WorkGate, watchGate } from '@reelhost/daemon/contracts/work-gate';
+import { eventLog } from '@reelhost/daemon/log/bounded-log';
+import { ownVersion } from '@reelhost/daemon/process/own-version';
+import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
 import type { StatusView, UpstreamInput } from './core/upstream.js';
 import { Driver } from './driver.js';
 import { openJournal } from './journal.js';

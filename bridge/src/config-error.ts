@@ -1,6 +1,6 @@
 /** Declares the error for an unusable configuration, and reads the files that flags name. */
 
-import { Refusal } from '@reelhost/daemon/refusal';
+import { Refusal } from '@reelhost/daemon/process/refusal';
 import { shellWord } from '@reelhost/protocol/internal';
 
 /**

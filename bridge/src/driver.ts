@@ -5,8 +5,8 @@
  * For each input, the driver reads the clock, runs the step, commits the rows and then carries out the effects. It logs
  * in a later microtask. By then the effects have been sent, because the broker's client also writes in a microtask.
  */
-import type { EventLog } from '@reelhost/daemon/bounded-log';
-import { ExitCode } from '@reelhost/daemon/exit-codes';
+import type { EventLog } from '@reelhost/daemon/log/bounded-log';
+import { ExitCode } from '@reelhost/daemon/process/exit-codes';
 import {
   FOREVER,
   type LogEffect,

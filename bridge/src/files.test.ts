@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { LockedError } from '@reelhost/daemon/life-lock';
+import { LockedError } from '@reelhost/daemon/fs/life-lock';
 import { refusingPort } from '@reelhost/fixtures/harness';
 import Database from 'better-sqlite3';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';

@@ -5,7 +5,7 @@
  */
 
 import { chmodSync, closeSync, existsSync, openSync, renameSync, statSync } from 'node:fs';
-import { setSqliteFlush } from '@reelhost/daemon/platform';
+import { setSqliteFlush } from '@reelhost/daemon/platform/flush';
 import Database from 'better-sqlite3';
 import { ConfigError } from './config-error.js';
 import { FOREVER, type JournalRow, RESTART_MARGIN_MS } from './core/upstream.js';

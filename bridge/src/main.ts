@@ -6,14 +6,14 @@
  * cannot be written), 78 configuration.
  */
 import { join } from 'node:path';
-import { exitOnCrash } from '@reelhost/daemon';
-import { eventLog } from '@reelhost/daemon/bounded-log';
-import { ExitCode } from '@reelhost/daemon/exit-codes';
-import type { CheckResult } from '@reelhost/daemon/host-check';
-import { LifeLock, LockedError } from '@reelhost/daemon/life-lock';
-import { tryNativeModule } from '@reelhost/daemon/native-module';
-import { checkStateFolder, takeStateFolder } from '@reelhost/daemon/private-folder';
-import { Refusal } from '@reelhost/daemon/refusal';
+import type { CheckResult } from '@reelhost/daemon/contracts/host-check';
+import { LifeLock, LockedError } from '@reelhost/daemon/fs/life-lock';
+import { checkStateFolder, takeStateFolder } from '@reelhost/daemon/fs/private-folder';
+import { eventLog } from '@reelhost/daemon/log/bounded-log';
+import { exitOnCrash } from '@reelhost/daemon/log/daemon-log';
+import { ExitCode } from '@reelhost/daemon/process/exit-codes';
+import { tryNativeModule } from '@reelhost/daemon/process/native-module';
+import { Refusal } from '@reelhost/daemon/process/refusal';
 import Database from 'better-sqlite3';
 import { serve } from './compose.js';
 import { ConfigError } from './config-error.js';

@@ -1,7 +1,7 @@
 /** Reads and validates the bridge's command line. */
-import { LOG_LEVELS, type LogLevel } from '@reelhost/daemon';
-import { readCaFile, trusting } from '@reelhost/daemon/extra-ca';
-import { usageOutput } from '@reelhost/daemon/internal';
+import { LOG_LEVELS, type LogLevel } from '@reelhost/daemon/log/daemon-log';
+import { readCaFile, trusting } from '@reelhost/daemon/net/extra-ca';
+import { usageOutput } from '@reelhost/daemon/process/usage-text';
 import { resolveSocketPath } from '@reelhost/sdk';
 import { Command, CommanderError, Option } from 'commander';
 import { ConfigError, readNamedFile } from './config-error.js';

@@ -1,5 +1,5 @@
 /** Writes the status file atomically, with mode 0600. Readers detect a stuck bridge by the file's age. */
-import { type BridgeStatusFile, type HOST_FILES, writeHostFile } from '@reelhost/daemon/host-files';
+import { type BridgeStatusFile, type HOST_FILES, writeHostFile } from '@reelhost/daemon/contracts/host-files';
 import type { StatusView } from './core/upstream.js';
 
 /**

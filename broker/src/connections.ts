@@ -1,5 +1,5 @@
 /** Defines the dependencies that the driver's components share, such as the open connections and the core. */
-import type { Logger } from '@reelhost/daemon';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import type { Engine, Input, Settings } from './core/index.js';
 import type { Connection } from './socket/connection.js';
 

@@ -24,7 +24,7 @@
 
 import type { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Logger } from '@reelhost/daemon';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { awakeClock } from '@reelhost/protocol/internal';
 import { type Effect, type Engine, hasNoRecords, type Input, type Settings } from './core/index.js';
 import { CrashPoint } from './crash-point.js';

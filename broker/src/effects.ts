@@ -2,7 +2,7 @@
  * Carries out the core's effects once the journal writes of their commit batch are durable. Each connection gets all
  * messages of a commit batch in one write.
  */
-import { fullDiskCode } from '@reelhost/daemon/internal';
+import { fullDiskCode } from '@reelhost/protocol/internal';
 import type { Connections } from './connections.js';
 import { type Effect, putSecrets } from './core/index.js';
 import type { Journal } from './journal/journal.js';

@@ -5,8 +5,8 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Logger } from '@reelhost/daemon';
-import { writeWhole } from '@reelhost/daemon/whole-file';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { awakeClock } from '@reelhost/protocol/internal';
 
 const FILE = 'broker.slept';

@@ -6,8 +6,9 @@
  * hours.
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import { bootId, processesWithVariable } from '@reelhost/daemon/internal';
-import { hasProcessEnded } from '@reelhost/daemon/processes';
+import { bootId } from '@reelhost/daemon/platform/boot';
+import { processesWithVariable } from '@reelhost/daemon/platform/environments';
+import { hasProcessEnded } from '@reelhost/daemon/platform/processes';
 import type { HostProcess, Processes } from './core/index.js';
 import { durableFingerprint } from './process-fingerprint.js';
 

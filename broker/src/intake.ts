@@ -5,7 +5,7 @@
  * peer that sends faster than it reads delays only itself. The limit also keeps the broker busy during a flush. It can
  * handle about half of the jobs while the other half waits for the disk or for executors.
  */
-import type { Logger } from '@reelhost/daemon';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { type Envelope, type ErrorCode, parseRequest, readEnvelope, reportIds } from '@reelhost/protocol';
 import { readWorking } from '@reelhost/protocol/internal';
 import { type Engine, type Moment, type PeerView, readingContexts, type Settings } from './core/index.js';

@@ -4,7 +4,7 @@ import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RawPeer } from '@reelhost/conformance';
-import { createLog } from '@reelhost/daemon';
+import { createLog } from '@reelhost/daemon/log/daemon-log';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { createEngine } from './compose.js';
 import { type Settings, settingsOf } from './core/index.js';

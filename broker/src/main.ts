@@ -7,16 +7,17 @@
  */
 import { existsSync, realpathSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
-import { createLog, exitOnCrash, type Logger } from '@reelhost/daemon';
-import { boundedLog } from '@reelhost/daemon/bounded-log';
-import { ExitCode } from '@reelhost/daemon/exit-codes';
-import { fileErrorMessage, fullDiskCode, reclaimSocket } from '@reelhost/daemon/internal';
-import { type LifeLock, LockedError } from '@reelhost/daemon/life-lock';
-import { tryNativeModule } from '@reelhost/daemon/native-module';
-import { checkStateFolder, takeStateFolder } from '@reelhost/daemon/private-folder';
-import { Refusal } from '@reelhost/daemon/refusal';
-import { onStopSignal } from '@reelhost/daemon/stop-signals';
+import { reclaimSocket } from '@reelhost/daemon/fs/borrowed-socket';
+import { type LifeLock, LockedError } from '@reelhost/daemon/fs/life-lock';
+import { checkStateFolder, takeStateFolder } from '@reelhost/daemon/fs/private-folder';
+import { boundedLog } from '@reelhost/daemon/log/bounded-log';
+import { createLog, exitOnCrash, type Logger } from '@reelhost/daemon/log/daemon-log';
+import { ExitCode } from '@reelhost/daemon/process/exit-codes';
+import { tryNativeModule } from '@reelhost/daemon/process/native-module';
+import { Refusal } from '@reelhost/daemon/process/refusal';
+import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
 import { InvalidSocketPath, resolveSocket, type SocketPlace, socketFolderFault } from '@reelhost/protocol';
+import { fileErrorMessage, fullDiskCode } from '@reelhost/protocol/internal';
 import SQLite from 'better-sqlite3';
 import { serveLocked } from './compose.js';
 import { type BrokerOptions, parseOptions } from './options.js';

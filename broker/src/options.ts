@@ -1,7 +1,7 @@
 /** Parses the command line of the broker. `--limit NAME=VALUE` takes units, and `--limits` prints a table. */
-import { LOG_LEVELS, type LogLevel } from '@reelhost/daemon';
-import { usageOutput } from '@reelhost/daemon/internal';
+import { LOG_LEVELS, type LogLevel } from '@reelhost/daemon/log/daemon-log';
 import { nearest } from '@reelhost/daemon/nearest';
+import { usageOutput } from '@reelhost/daemon/process/usage-text';
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
 import {
   LIMIT_KEYS,

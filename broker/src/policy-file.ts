@@ -6,9 +6,9 @@
 
 import { lstatSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { Logger } from '@reelhost/daemon';
-import { readSettingsFile } from '@reelhost/daemon/internal';
-import { Refusal } from '@reelhost/daemon/refusal';
+import { readSettingsFile } from '@reelhost/daemon/fs/settings-file';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
+import { Refusal } from '@reelhost/daemon/process/refusal';
 import { type ExecutorPolicy, type HostPolicy, ownershipFault, readPolicy } from '@reelhost/protocol';
 import type { MaintenanceTask } from './guards/housekeeping.js';
 import { socketGuard } from './guards/socket-guard.js';

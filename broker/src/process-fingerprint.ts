@@ -1,6 +1,6 @@
 /** Fingerprints a process, so that the journal can distinguish it from a later one with the same pid. */
-import { bootId } from '@reelhost/daemon/internal';
-import { processMark } from '@reelhost/daemon/processes';
+import { bootId } from '@reelhost/daemon/platform/boot';
+import { processMark } from '@reelhost/daemon/platform/processes';
 
 /**
  * Returns a process's start time with a prefix of the boot id. Linux counts start times from the boot, so a service can

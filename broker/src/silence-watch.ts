@@ -7,7 +7,7 @@
  * silent. The timeouts are extended, up to `MAX_DISK_WAIT_MS`, while a pinged executor itself waits for a disk.
  */
 
-import { isInDiskSleep } from '@reelhost/daemon/internal';
+import { isInDiskSleep } from '@reelhost/daemon/platform/disk-sleep';
 import { ERROR_CODES, encode, encodeError } from '@reelhost/protocol';
 import { awakeClock, MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import type { Connections } from './connections.js';

@@ -1,6 +1,6 @@
 /** Parses the command line of `reelhost gateway`. */
-import { LOG_LEVELS, type LogLevel } from '@reelhost/daemon';
-import { usageOutput } from '@reelhost/daemon/internal';
+import { LOG_LEVELS, type LogLevel } from '@reelhost/daemon/log/daemon-log';
+import { usageOutput } from '@reelhost/daemon/process/usage-text';
 import { Command, InvalidArgumentError, Option } from 'commander';
 
 export type Flags = {

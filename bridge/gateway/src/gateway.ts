@@ -5,8 +5,9 @@
 import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import { RetentionClock, SENDER_PAIR_PATH } from '@reelhost/daemon/internal';
-import { PAIR_PATH } from '@reelhost/daemon/pairing';
+import { PAIR_PATH } from '@reelhost/daemon/contracts/pairing';
+import { RetentionClock } from '@reelhost/daemon/contracts/retention-clock';
+import { SENDER_PAIR_PATH } from '@reelhost/daemon/contracts/senders';
 import { CLOSE_CODES } from '@reelhost/reelbolt-protocol';
 import type { WebSocket } from 'ws';
 import { privateAuthorityIn } from './auth/authority.js';

@@ -4,8 +4,8 @@
  */
 
 import { join, relative } from 'node:path';
-import { shellWord } from '@reelhost/daemon/internal';
-import { writeWhole } from '@reelhost/daemon/whole-file';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
+import { shellWord } from '@reelhost/protocol/internal';
 
 /**
  * Writes `worker.toml`, with which `reelhost up` runs this computer as a pool worker. Call it at each start, because
@@ -64,7 +64,7 @@ Ctrl-C stops the gateway. Running jobs continue when it is back.
 `;
 }
 
-/** @deprecated Use `writeWhole` of `@reelhost/daemon/whole-file`. */
+/** @deprecated Use `writeWhole` of `@reelhost/daemon/fs/whole-file`. */
 export function writeOwn(file: string, text: string): void {
   writeWhole(file, text);
 }

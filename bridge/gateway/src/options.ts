@@ -1,6 +1,6 @@
 /** Defines the options of `startGateway`. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { EventLog } from '@reelhost/daemon/bounded-log';
+import type { EventLog } from '@reelhost/daemon/log/bounded-log';
 import type { WebSocket } from 'ws';
 import type { Clock } from './clock.js';
 import type { GatewayLimits } from './core/limits.js';

@@ -1,9 +1,9 @@
 /** Sends the gateway's own HTTP requests, to replicas and buckets. */
 import { Agent } from 'node:https';
 import { createSecureContext, type TLSSocket } from 'node:tls';
-import { trusting } from '@reelhost/daemon/extra-ca';
-import { USER_AGENT } from '@reelhost/daemon/internal';
-import { type RoutedInit, sendDirectly, send as sendRouted } from '@reelhost/daemon/internal/http-client';
+import { trusting } from '@reelhost/daemon/net/extra-ca';
+import { type RoutedInit, sendDirectly, send as sendRouted } from '@reelhost/daemon/net/http-client';
+import { USER_AGENT } from '@reelhost/daemon/user-agent';
 
 /**
  * The timeouts of connections to other replicas, which match those of `fetch`. Without them, a forwarded op would wait

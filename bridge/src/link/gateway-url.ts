@@ -1,5 +1,5 @@
 /** Validates the gateway's URL. `wss` is always allowed, and `ws` only to this host with `--insecure-dev`. */
-import { isLoopback } from '@reelhost/daemon/loopback';
+import { isLoopback } from '@reelhost/daemon/net/loopback';
 import { ConfigError } from '../config-error.js';
 
 /** Reads `--gateway`. @throws ConfigError when the URL cannot be dialled, or must not be */

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { get as getHttp, type IncomingMessage } from 'node:http';
 import { get as getHttps } from 'node:https';
-import { USER_AGENT } from '@reelhost/daemon/internal';
+import { USER_AGENT } from '@reelhost/daemon/user-agent';
 import type { HttpReply } from '../core/link.js';
 import { type RouteOptions, routeOf } from './route.js';
 

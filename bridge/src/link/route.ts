@@ -1,8 +1,8 @@
 /** Chooses the proxy and the trusted CAs for a server. The WebSocket and plain HTTP requests take the same route. */
 import type { RequestOptions } from 'node:https';
-import { USER_AGENT } from '@reelhost/daemon/internal';
-import { DIAL_OPTIONS } from '@reelhost/daemon/internal/network-limits';
-import { type ProxyVariables, proxyFor, verifiedAs } from '@reelhost/daemon/proxy-choice';
+import { DIAL_OPTIONS } from '@reelhost/daemon/net/network-limits';
+import { type ProxyVariables, proxyFor, verifiedAs } from '@reelhost/daemon/net/proxy-choice';
+import { USER_AGENT } from '@reelhost/daemon/user-agent';
 import { HttpsProxyAgent } from 'https-proxy-agent';
 
 export type RouteOptions = {

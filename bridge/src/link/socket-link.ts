@@ -7,7 +7,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import { USER_AGENT } from '@reelhost/daemon/internal';
+import { USER_AGENT } from '@reelhost/daemon/user-agent';
 import WebSocket from 'ws';
 import { ConfigError } from '../config-error.js';
 import type { LinkEvent } from '../core/link.js';

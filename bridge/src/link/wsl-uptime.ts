@@ -4,7 +4,7 @@
  * stored in a file, because the next bridge of this boot must read its leases on the same clock.
  */
 import { readFileSync } from 'node:fs';
-import { writeWhole } from '@reelhost/daemon/whole-file';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 
 /** A smaller jump does not count as sleep, because WSL's wall clock fluctuates by a few seconds. */
 const JUMP_MS = 5_000;

@@ -5,8 +5,8 @@
 import { lookup } from 'node:dns';
 import * as http from 'node:http';
 import * as https from 'node:https';
-import { USER_AGENT } from '@reelhost/daemon/internal';
-import { DIAL_OPTIONS } from '@reelhost/daemon/internal/network-limits';
+import { DIAL_OPTIONS } from '@reelhost/daemon/net/network-limits';
+import { USER_AGENT } from '@reelhost/daemon/user-agent';
 import { ConfigError } from '../config-error.js';
 import { rejectsKey } from '../core/model-server.js';
 import { loopbackOnly, type ModelTarget } from './model-target.js';

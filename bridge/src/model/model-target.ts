@@ -1,8 +1,8 @@
 /** Validates the URL and the key of the owner's model server, and restricts the addresses that may be dialled. */
 import type { LookupAddress } from 'node:dns';
 import type { LookupFunction } from 'node:net';
-import { isLoopback } from '@reelhost/daemon/loopback';
-import { readSecretFile } from '@reelhost/daemon/owned-file';
+import { readSecretFile } from '@reelhost/daemon/fs/owned-file';
+import { isLoopback } from '@reelhost/daemon/net/loopback';
 import { ConfigError, readNamedFile } from '../config-error.js';
 
 export type ModelTarget = {

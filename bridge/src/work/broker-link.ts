@@ -6,7 +6,7 @@
  * On each connection, this module subscribes to the broker's list of executors, closes this bridge's sessions that no
  * current job uses, and then reports the broker as connected.
  */
-import type { EventLog } from '@reelhost/daemon/bounded-log';
+import type { EventLog } from '@reelhost/daemon/log/bounded-log';
 import { redactLine } from '@reelhost/protocol';
 import { BrokerClient, BrokerError, type JobHandle, RawJson, submissionJobId } from '@reelhost/sdk';
 import type { OpOutcome, OpRef, WorkEffect, WorkEvent } from '../core/work.js';

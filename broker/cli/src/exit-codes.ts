@@ -1,7 +1,7 @@
 /** Exports the exit codes that all daemons share, and defines the error that ends a command with one of them. */
-import { ExitCode, type ExitCodeValue } from '@reelhost/daemon/exit-codes';
+import { ExitCode, type ExitCodeValue } from '@reelhost/daemon/process/exit-codes';
 
-export { ExitCode, type ExitCodeValue } from '@reelhost/daemon/exit-codes';
+export { ExitCode, type ExitCodeValue } from '@reelhost/daemon/process/exit-codes';
 
 /** An expected failure. `main` prints the message without a stack, and exits with the code. */
 export class CommandError extends Error {

@@ -3,7 +3,7 @@ import { readFileSync, realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { ownVersion } from '@reelhost/daemon/own-version';
+import { ownVersion } from '@reelhost/daemon/process/own-version';
 import { print, printJson } from './terminal/terminal.js';
 
 /** The version of this command. */

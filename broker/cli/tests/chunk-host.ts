@@ -8,7 +8,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { hasProcessEnded } from '@reelhost/daemon/platform';
+import { hasProcessEnded } from '@reelhost/daemon/platform/processes';
 import { descendantsOf, Scope, until } from '@reelhost/fixtures/harness';
 import { beeps, differences, numberedFrames, playback, preloadFfmpeg } from '@reelhost/fixtures/media';
 import { afterAll, afterEach } from 'vitest';

@@ -1,5 +1,5 @@
 /** Reports the free disk space to the core, and refuses new work while the disk is full. See {@link SpaceReserve}. */
-import type { Logger } from '@reelhost/daemon';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import type { Input } from '../core/index.js';
 import type { SpaceReserve } from '../state/space-reserve.js';
 import type { Degradation, MaintenanceTask, Problem } from './housekeeping.js';

@@ -2,7 +2,7 @@
  * Logs how many finished jobs retention has removed early to meet its count or size limit. A busy host removes jobs
  * constantly, so the totals are logged at most once a minute.
  */
-import type { Logger } from '@reelhost/daemon';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import type { MaintenanceTask } from './housekeeping.js';
 
 const BETWEEN_LINES_MS = 60_000;

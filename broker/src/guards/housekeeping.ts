@@ -2,7 +2,7 @@
  * Schedules the broker's periodic maintenance tasks, and collects the problems that they find. No task delays a job for
  * long.
  */
-import type { Logger } from '@reelhost/daemon';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import type { Degraded, Input } from '../core/index.js';
 
 export interface MaintenanceTask {

@@ -6,9 +6,9 @@
  */
 import { statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { Logger } from '@reelhost/daemon';
-import { RetentionClock } from '@reelhost/daemon/internal';
-import { Refusal } from '@reelhost/daemon/refusal';
+import { RetentionClock } from '@reelhost/daemon/contracts/retention-clock';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
+import { Refusal } from '@reelhost/daemon/process/refusal';
 import type { Maintenance } from '../journal/maintenance.js';
 import type { OpenedJournal } from '../journal/opening.js';
 import { DamagedJournalError } from '../journal/schema.js';

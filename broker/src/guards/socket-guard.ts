@@ -1,8 +1,8 @@
 /** Restores the broker's socket and lock files if they were removed. */
 import { dirname } from 'node:path';
-import type { Logger } from '@reelhost/daemon';
-import type { LifeLock } from '@reelhost/daemon/life-lock';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import type { LifeLock } from '@reelhost/daemon/fs/life-lock';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import type { SocketServer } from '../socket/server.js';
 import type { MaintenanceTask } from './housekeeping.js';
 

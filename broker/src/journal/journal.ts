@@ -8,8 +8,8 @@
  */
 
 import { statSync } from 'node:fs';
-import { setSqliteFlush } from '@reelhost/daemon/platform';
-import { Refusal } from '@reelhost/daemon/refusal';
+import { setSqliteFlush } from '@reelhost/daemon/platform/flush';
+import { Refusal } from '@reelhost/daemon/process/refusal';
 import SQLite, { type Database } from 'better-sqlite3';
 import type {
   Archive,

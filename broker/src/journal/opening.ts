@@ -6,8 +6,8 @@
 import { randomBytes } from 'node:crypto';
 import { closeSync, existsSync, lstatSync, openSync, renameSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { flushFolderSync } from '@reelhost/daemon/platform';
-import { Refusal } from '@reelhost/daemon/refusal';
+import { flushFolderSync } from '@reelhost/daemon/platform/flush';
+import { Refusal } from '@reelhost/daemon/process/refusal';
 import SQLite from 'better-sqlite3';
 import type { Identity, StoredState } from '../core/index.js';
 import { type Durability, Journal } from './journal.js';

@@ -2,7 +2,7 @@
  * The tables of the journal and the migrations of older journals. Never change a released migration; add a new one at
  * the end. `PRAGMA user_version` is the number of migrations that a file has had.
  */
-import { Refusal } from '@reelhost/daemon/refusal';
+import { Refusal } from '@reelhost/daemon/process/refusal';
 import type { Database } from 'better-sqlite3';
 
 /**

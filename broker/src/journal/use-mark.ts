@@ -23,7 +23,7 @@ import {
 } from 'node:fs';
 import { endianness } from 'node:os';
 import { dirname } from 'node:path';
-import { flushFolderSync } from '@reelhost/daemon/platform';
+import { flushFolderSync } from '@reelhost/daemon/platform/flush';
 
 /**
  * A position in the WAL. `salt` is the first salt in the WAL's header, which grows by one whenever SQLite starts the

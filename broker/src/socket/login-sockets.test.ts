@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } f
 import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { reclaimSocket } from '@reelhost/daemon/internal';
+import { reclaimSocket } from '@reelhost/daemon/fs/borrowed-socket';
 import { until } from '@reelhost/fixtures/harness';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LoginSockets } from './login-sockets.js';

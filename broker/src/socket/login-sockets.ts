@@ -8,10 +8,11 @@
  */
 import { existsSync, type FSWatcher, watch } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import type { Logger } from '@reelhost/daemon';
-import { markSocketBorrowed, socketBeside } from '@reelhost/daemon/internal';
-import type { LifeLock } from '@reelhost/daemon/life-lock';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { socketBeside } from '@reelhost/daemon/contracts/login-socket';
+import { markSocketBorrowed } from '@reelhost/daemon/fs/borrowed-socket';
+import type { LifeLock } from '@reelhost/daemon/fs/life-lock';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import type { HostPolicy } from '@reelhost/protocol';
 import type { MaintenanceTask } from '../guards/housekeeping.js';
 import { ExecutorSockets, type Privacy } from '../policy-file.js';

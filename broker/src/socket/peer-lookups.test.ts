@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
-import { lookUpPeer } from '@reelhost/daemon/internal';
+import { lookUpPeer } from '@reelhost/daemon/platform/peer-user';
 import { requires, Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test } from 'vitest';
 import { PeerLookups } from './peer-lookups.js';

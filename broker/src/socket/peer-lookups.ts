@@ -6,8 +6,8 @@
  * be worse, because the owner's jobs would then stay marked as another user's.
  */
 import type { Socket } from 'node:net';
-import type { Logger } from '@reelhost/daemon';
-import { lookUpPeer, peerLookupProblem } from '@reelhost/daemon/internal';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
+import { lookUpPeer, peerLookupProblem } from '@reelhost/daemon/platform/peer-user';
 import type { Settings } from '../core/index.js';
 import type { ForeignTest } from './sharing-watch.js';
 

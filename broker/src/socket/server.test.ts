@@ -1,7 +1,7 @@
 import { chmodSync, existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { createLog } from '@reelhost/daemon';
+import { createLog } from '@reelhost/daemon/log/daemon-log';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test } from 'vitest';
 import { socketGuard } from '../guards/socket-guard.js';

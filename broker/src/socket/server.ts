@@ -11,8 +11,8 @@
 import { chmodSync, lstatSync, readFileSync, unlinkSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
-import { Refusal } from '@reelhost/daemon/refusal';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { Refusal } from '@reelhost/daemon/process/refusal';
 import { ownUser, type SocketPlace, socketFolderFault } from '@reelhost/protocol';
 import { OWNER_SOCKET_SUFFIX } from '@reelhost/protocol/internal';
 import { type ForeignTest, isShared, SharingWatch } from './sharing-watch.js';

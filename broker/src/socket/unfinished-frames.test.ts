@@ -6,7 +6,7 @@
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { frame, RawPeer } from '@reelhost/conformance';
-import { createLog } from '@reelhost/daemon';
+import { createLog } from '@reelhost/daemon/log/daemon-log';
 import { BrokerHome, type DaemonProcess } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { DEFAULT_SETTINGS, type Engine } from '../core/index.js';

@@ -6,10 +6,10 @@
  */
 import { renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Logger } from '@reelhost/daemon';
-import { type BrokerAddressFile, HOST_FILES } from '@reelhost/daemon/host-files';
-import { flushFolder } from '@reelhost/daemon/platform';
-import { processMark } from '@reelhost/daemon/processes';
+import { type BrokerAddressFile, HOST_FILES } from '@reelhost/daemon/contracts/host-files';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
+import { flushFolder } from '@reelhost/daemon/platform/flush';
+import { processMark } from '@reelhost/daemon/platform/processes';
 
 export class AddressNote {
   readonly #file: string;

@@ -9,9 +9,9 @@
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { bootId } from '@reelhost/daemon/internal';
-import { LockedError } from '@reelhost/daemon/life-lock';
-import { processMark } from '@reelhost/daemon/processes';
+import { LockedError } from '@reelhost/daemon/fs/life-lock';
+import { bootId } from '@reelhost/daemon/platform/boot';
+import { processMark } from '@reelhost/daemon/platform/processes';
 
 const PREFIX = 'broker.borrower.';
 const RETRY_MS = 20;

@@ -1,8 +1,9 @@
 /** An order holds secrets, and lets its command run. So it stays exactly as long as it is needed. */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createLog } from '@reelhost/daemon';
-import { claimJob, openClaims, orderFile, ordersFolder, readClaims } from '@reelhost/daemon/internal';
+import { orderFile, ordersFolder } from '@reelhost/daemon/contracts/command-order';
+import { claimJob, openClaims, readClaims } from '@reelhost/daemon/contracts/order-claims';
+import { createLog } from '@reelhost/daemon/log/daemon-log';
 import { Scope } from '@reelhost/fixtures/harness';
 import { ORDER_MARK, scheduleOrderArgs } from '@reelhost/protocol/internal';
 import { afterEach, expect, test, vi } from 'vitest';

@@ -9,16 +9,16 @@
  */
 import { close, closeSync, copyFileSync, fsyncSync, linkSync, openSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Logger } from '@reelhost/daemon';
 import {
   hasOrdersFolder,
   ORDER_FILES,
   type OrderFile,
   orderFile,
   ordersFolder,
-  readClaims,
-} from '@reelhost/daemon/internal';
-import { flushFolderSync } from '@reelhost/daemon/platform';
+} from '@reelhost/daemon/contracts/command-order';
+import { readClaims } from '@reelhost/daemon/contracts/order-claims';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
+import { flushFolderSync } from '@reelhost/daemon/platform/flush';
 import { hasCommandOrder, SCHEDULE_ORDER_PREFIX, scheduleOrderId } from '@reelhost/protocol/internal';
 import type { Engine, StoredState } from '../core/index.js';
 import type { MaintenanceTask } from '../guards/housekeeping.js';

@@ -2,7 +2,7 @@
 import { chmodSync, chownSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { LifeLock, LockedError } from '@reelhost/daemon/life-lock';
+import { LifeLock, LockedError } from '@reelhost/daemon/fs/life-lock';
 import { requires } from '@reelhost/fixtures/harness';
 import SQLite from 'better-sqlite3';
 import { afterEach, beforeEach, expect, test } from 'vitest';

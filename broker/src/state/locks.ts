@@ -1,5 +1,5 @@
 /** The broker's locks on its state directory and its sockets. */
-import { LifeLock } from '@reelhost/daemon/life-lock';
+import { LifeLock } from '@reelhost/daemon/fs/life-lock';
 import SQLite from 'better-sqlite3';
 
 /** @throws LockedError, Refusal */

@@ -1,6 +1,6 @@
 /** Eviction of output beside dependencies, at a real broker. */
 import { BrokerSubject, idsOf } from '@reelhost/conformance';
-import { outputDirOf, outputRemovedAt } from '@reelhost/daemon/internal';
+import { outputDirOf, outputRemovedAt } from '@reelhost/daemon/output/pieces';
 import { BrokerHome } from '@reelhost/fixtures/harness';
 import { expect, onTestFinished, test } from 'vitest';
 

@@ -1,8 +1,8 @@
 /** What counts towards the limit for the output of all jobs, and what is evicted. */
 import { existsSync, mkdirSync, readdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createLog } from '@reelhost/daemon';
-import { REMOVED } from '@reelhost/daemon/internal';
+import { createLog } from '@reelhost/daemon/log/daemon-log';
+import { REMOVED } from '@reelhost/daemon/output/pieces';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test, vi } from 'vitest';
 import { OutputStore } from './output-store.js';

@@ -2,7 +2,8 @@
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { BrokerSubject, idsOf, type RawPeer } from '@reelhost/conformance';
-import { outputDirOf, outputRemovedAt, readOutput } from '@reelhost/daemon/internal';
+import { outputDirOf, outputRemovedAt } from '@reelhost/daemon/output/pieces';
+import { readOutput } from '@reelhost/daemon/output/reader';
 import { BrokerHome } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 

@@ -10,16 +10,10 @@ import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } f
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as nextRound } from 'node:timers/promises';
-import type { Logger } from '@reelhost/daemon';
-import {
-  freeUnreplayable,
-  isUnreplayable,
-  OutputWriter,
-  pathOf,
-  piecesIn,
-  REMOVED,
-  removePiece,
-} from '@reelhost/daemon/internal';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
+import { pathOf, piecesIn, REMOVED, removePiece } from '@reelhost/daemon/output/pieces';
+import { freeUnreplayable, isUnreplayable } from '@reelhost/daemon/output/unreplayable';
+import { OutputWriter } from '@reelhost/daemon/output/writer';
 import { isJobId } from '@reelhost/protocol';
 import type { Effect, Settings } from '../core/index.js';
 import type { MaintenanceTask } from '../guards/housekeeping.js';

@@ -6,17 +6,13 @@
 import { chmodSync, constants, existsSync, readdirSync, realpathSync, renameSync } from 'node:fs';
 import { copyFile, rename, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { removeTree } from '@reelhost/daemon/folder-tree';
-import {
-  diskSpace,
-  flushFile,
-  flushFolder,
-  listPins,
-  PIN_FOLDER_SUFFIX,
-  pinFolderOf,
-  SourceCacheFolder,
-} from '@reelhost/daemon/internal';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { listPins } from '@reelhost/daemon/contracts/pins';
+import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
+import { PIN_FOLDER_SUFFIX, pinFolderOf } from '@reelhost/daemon/contracts/state-dir';
+import { removeTree } from '@reelhost/daemon/fs/folder-tree';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { diskSpace } from '@reelhost/daemon/platform/disk-space';
+import { flushFile, flushFolder } from '@reelhost/daemon/platform/flush';
 
 export class SessionDirectories {
   /** The absolute path of the folder that contains all session directories. */

@@ -5,7 +5,8 @@
  */
 import { closeSync, fsyncSync, openSync, renameSync, statSync, unlinkSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { diskSpaceSync, fullDiskCode } from '@reelhost/daemon/internal';
+import { diskSpaceSync } from '@reelhost/daemon/platform/disk-space';
+import { fullDiskCode } from '@reelhost/protocol/internal';
 
 const BLOCK_BYTES = 1_048_576;
 

@@ -2,8 +2,8 @@
 
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
-import type { EventLog } from '@reelhost/daemon/bounded-log';
-import { readSettingsFile } from '@reelhost/daemon/internal';
+import { readSettingsFile } from '@reelhost/daemon/fs/settings-file';
+import type { EventLog } from '@reelhost/daemon/log/bounded-log';
 
 /** Two PEM strings, or the paths of their files. */
 export interface CertificatePair {

@@ -1,5 +1,5 @@
 /** Reads a bucket's endpoint, region and credentials. */
-import { readSettingsFile } from '@reelhost/daemon/internal';
+import { readSettingsFile } from '@reelhost/daemon/fs/settings-file';
 
 export interface BucketCredentials {
   readonly accessKeyId: string;

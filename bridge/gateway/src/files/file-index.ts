@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
-import { setSqliteFlush } from '@reelhost/daemon/platform';
+import { setSqliteFlush } from '@reelhost/daemon/platform/flush';
 import Database from 'better-sqlite3';
 import { type Evictable, ONLY_ORG, PAGE_FILES, type StoredFile } from './file-store.js';
 

@@ -6,9 +6,9 @@
  */
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { RetentionClock } from '@reelhost/daemon/internal';
-import { flushFolderSync } from '@reelhost/daemon/platform';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { RetentionClock } from '@reelhost/daemon/contracts/retention-clock';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { flushFolderSync } from '@reelhost/daemon/platform/flush';
 import { openFileIndex } from './file-index.js';
 import { checkKey, FileError, type FileStore, ONLY_ORG, URL_LIFE_SEC, type Usage } from './file-store.js';
 import { FILES_PREFIX, signedPath } from './signed-url.js';

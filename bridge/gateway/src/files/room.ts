@@ -6,7 +6,7 @@
  */
 import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { diskSpaceSync } from '@reelhost/daemon/internal';
+import { diskSpaceSync } from '@reelhost/daemon/platform/disk-space';
 import type { FileIndex, FileRow } from './file-index.js';
 import { FileError, type Usage } from './file-store.js';
 import type { Grant } from './signed-url.js';

@@ -2,8 +2,8 @@
  * Prepares the failure texts of runners and programs for storage and display: truncates them, and removes URLs and
  * secrets.
  */
-import { lastErrorLine } from '@reelhost/daemon/last-error-line';
-import { safeLine } from '@reelhost/daemon/log-output';
+import { lastErrorLine } from '@reelhost/daemon/log/last-error-line';
+import { safeLine } from '@reelhost/daemon/log/log-output';
 import type { RunnerMessage } from '@reelhost/reelbolt-protocol';
 import { type Fault, faultOf } from '@reelhost/reelbolt-protocol/faults';
 import type { NewFailure } from '../store/failures.js';

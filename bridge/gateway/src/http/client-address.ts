@@ -3,7 +3,7 @@
  * proxy reports. Otherwise all clients would share the proxy's address, and one could use up everyone's limit.
  */
 import type { IncomingMessage } from 'node:http';
-import { type AddressRange, holds, parseRange } from '@reelhost/daemon/address-range';
+import { type AddressRange, holds, parseRange } from '@reelhost/daemon/net/address-range';
 
 /** Returns the client address of a request. */
 export type AddressOf = (request: IncomingMessage) => string;

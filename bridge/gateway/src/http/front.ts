@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { createServer as createHttpsServer, Server as HttpsServer } from 'node:https';
 import type { Duplex } from 'node:stream';
-import type { EventLog } from '@reelhost/daemon/bounded-log';
+import type { EventLog } from '@reelhost/daemon/log/bounded-log';
 import { CLOSE_CODES, CONNECT_PATH, gatewayHostOf, MAX_MESSAGE_BYTES, SUBPROTOCOL } from '@reelhost/reelbolt-protocol';
 import { type WebSocket, WebSocketServer } from 'ws';
 import type { Mount } from '../options.js';

@@ -5,7 +5,7 @@
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { EventLog } from '@reelhost/daemon/bounded-log';
+import type { EventLog } from '@reelhost/daemon/log/bounded-log';
 import { isSameSecret } from '../auth/same-secret.js';
 import { ReplicaAgent, send } from '../outgoing.js';
 import type { Store } from '../store/store.js';

@@ -4,7 +4,7 @@
  * gateway that holds the leader lease, the reaper also ends the expired and abandoned jobs of all replicas. No lease
  * expires during the grace period after a database outage.
  */
-import type { RetentionClock } from '@reelhost/daemon/internal';
+import type { RetentionClock } from '@reelhost/daemon/contracts/retention-clock';
 import { CLOSE_CODES } from '@reelhost/reelbolt-protocol';
 import type { PoolCredentials } from '../auth/pool-credentials.js';
 import type { Context } from '../context.js';

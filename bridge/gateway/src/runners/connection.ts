@@ -7,7 +7,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
-import type { EventLog } from '@reelhost/daemon/bounded-log';
+import type { EventLog } from '@reelhost/daemon/log/bounded-log';
 import { CLOSE_CODES, type GatewayDraft, type Inbound, readInbound, writeOutbound } from '@reelhost/reelbolt-protocol';
 import type { GatewayClock } from '../clock.js';
 import type { GatewayLimits } from '../core/limits.js';

@@ -4,7 +4,7 @@
  * change nothing, and the runner is told to stop (specification: Fencing). That check uses in-memory state, which may
  * be stale, so each database write checks the epoch and the lease again (`GUARD` in `store/rows.ts`).
  */
-import { safeLine } from '@reelhost/daemon/log-output';
+import { safeLine } from '@reelhost/daemon/log/log-output';
 import { CLOSE_CODES, type RunnerMessage, readInbound } from '@reelhost/reelbolt-protocol';
 import { faultOf } from '@reelhost/reelbolt-protocol/faults';
 import type { JobTokens } from '../auth/tokens.js';

@@ -6,7 +6,7 @@
  * A stall of this process counts as an outage: it may have held SQLite's lock, so that no gateway could renew a lease.
  */
 
-import type { EventLog } from '@reelhost/daemon/bounded-log';
+import type { EventLog } from '@reelhost/daemon/log/bounded-log';
 import type { GatewayClock } from '../clock.js';
 import type { GatewayLimits } from '../core/limits.js';
 import { DatabaseAway, DatabaseLocked } from './database.js';

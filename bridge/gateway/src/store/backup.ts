@@ -1,9 +1,10 @@
 /** Backs up and restores a gateway's SQLite database. A plain copy of the file would miss its write-ahead log. */
 import { existsSync, mkdtempSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { replaceFile, temporaryName } from '@reelhost/daemon/internal';
-import { flushFile, flushFolder, flushFolderSync } from '@reelhost/daemon/platform';
-import { takeStateFolder } from '@reelhost/daemon/private-folder';
+import { replaceFile } from '@reelhost/daemon/fs/file-replacement';
+import { takeStateFolder } from '@reelhost/daemon/fs/private-folder';
+import { temporaryName } from '@reelhost/daemon/fs/whole-file';
+import { flushFile, flushFolder, flushFolderSync } from '@reelhost/daemon/platform/flush';
 import Sqlite from 'better-sqlite3';
 import { SQLITE_FILE } from './sqlite.js';
 

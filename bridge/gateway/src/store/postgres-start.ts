@@ -1,6 +1,6 @@
 /** Checks a PostgreSQL database when the gateway starts, and suggests a fix for the usual faults of a set-up. */
 import { existsSync, statSync } from 'node:fs';
-import { checkSettingsSize } from '@reelhost/daemon/internal';
+import { checkSettingsSize } from '@reelhost/daemon/fs/settings-file';
 import pg from 'pg';
 import { DatabaseAway } from './database.js';
 import { classify } from './postgres.js';

@@ -4,7 +4,7 @@
  * the promises here resolve before any timer or socket event runs.
  */
 import { chmodSync } from 'node:fs';
-import { setSqliteFlush } from '@reelhost/daemon/platform';
+import { setSqliteFlush } from '@reelhost/daemon/platform/flush';
 import Sqlite from 'better-sqlite3';
 import { type Database, DatabaseAway, DatabaseLocked, type Dialect, type Row, type Statement } from './database.js';
 

@@ -1,6 +1,7 @@
 /** Builds the URL of the runner's WebSocket, and reads the runner's key. */
-import { isLoopback } from '@reelhost/daemon/loopback';
-import { readSecretFile } from '@reelhost/daemon/owned-file';
+
+import { readSecretFile } from '@reelhost/daemon/fs/owned-file';
+import { isLoopback } from '@reelhost/daemon/net/loopback';
 import { ConfigError, readNamedFile } from '../../config-error.js';
 
 const KEY_PREFIX = 'bencher_runner_';

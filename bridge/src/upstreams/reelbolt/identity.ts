@@ -4,7 +4,7 @@
  * They stay in memory and go into `hello.auth` only.
  */
 import { createPrivateKey, createPublicKey, type KeyObject, randomBytes, sign } from 'node:crypto';
-import { readSecretFile } from '@reelhost/daemon/owned-file';
+import { readSecretFile } from '@reelhost/daemon/fs/owned-file';
 import { type Auth, helloSignatureText, NONCE_MIN_BYTES } from '@reelhost/reelbolt-protocol';
 import { ConfigError, readNamedFile } from '../../config-error.js';
 

@@ -1,7 +1,7 @@
 /** Detects whether a configuration file has changed since a host read it, without loading the parser. */
 
 import { statSync } from 'node:fs';
-import { readOwnedSettings } from '@reelhost/daemon/internal';
+import { readOwnedSettings } from '@reelhost/daemon/fs/settings-file';
 
 /** The file from which a configuration was read. */
 export interface ConfigSource {

@@ -1,5 +1,5 @@
 /** Defines the keys, defaults and ranges of the configuration file. See docs/reference/configuration.md. */
-import { parseStoreEntry } from '@reelhost/daemon/store-rule';
+import { parseStoreEntry } from '@reelhost/daemon/net/store-rule';
 import { z } from 'zod';
 import { NO_GUEST } from '../core/guest.js';
 import { parseWorkHours } from '../core/work-hours.js';

@@ -6,7 +6,7 @@
 
 import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { readFailureOf, readOwnedSettings } from '@reelhost/daemon/internal';
+import { readFailureOf, readOwnedSettings } from '@reelhost/daemon/fs/settings-file';
 import { nearest } from '@reelhost/daemon/nearest';
 import { resolveSocketPath } from '@reelhost/sdk';
 import { parse, TomlError } from 'smol-toml';

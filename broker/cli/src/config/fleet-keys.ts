@@ -2,8 +2,13 @@
  * Validates the configuration keys that offer a task to the host's gateway, or that send a task's jobs to a gateway.
  * See docs/guides/fleet-tasks.md.
  */
-import { commandTaskProblem, jobPlaceholdersOf, parseArgument, placeholdersOf } from '@reelhost/daemon/command-task';
-import { DEFAULT_INPUT_LIMITS, HIGHEST_INPUT_LIMITS, type InputLimits } from '@reelhost/daemon/internal';
+import {
+  commandTaskProblem,
+  jobPlaceholdersOf,
+  parseArgument,
+  placeholdersOf,
+} from '@reelhost/daemon/contracts/command-task';
+import { DEFAULT_INPUT_LIMITS, HIGHEST_INPUT_LIMITS, type InputLimits } from '@reelhost/daemon/contracts/offers';
 import { z } from 'zod';
 import { type OfferedArg, offeredArgsOf } from './offer-args.js';
 

@@ -3,9 +3,9 @@
  * its own flags and prints its own help. Modules are imported on use, so other commands start faster.
  */
 import { dirname, join } from 'node:path';
-import { type CheckResult, skip } from '@reelhost/daemon/host-check';
-import { lacksNativeModule, NativeModuleError } from '@reelhost/daemon/native-module';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { type CheckResult, skip } from '@reelhost/daemon/contracts/host-check';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { lacksNativeModule, NativeModuleError } from '@reelhost/daemon/process/native-module';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { parentGone, watchParentPipe } from './parent-pipe.js';
 

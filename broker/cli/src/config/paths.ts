@@ -6,9 +6,9 @@
 import { existsSync, lstatSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
-import { type BrokerAddressFile, readHostFile } from '@reelhost/daemon/host-files';
-import { isSocketBorrowed } from '@reelhost/daemon/internal';
-import { processMark } from '@reelhost/daemon/processes';
+import { type BrokerAddressFile, readHostFile } from '@reelhost/daemon/contracts/host-files';
+import { isSocketBorrowed } from '@reelhost/daemon/fs/borrowed-socket';
+import { processMark } from '@reelhost/daemon/platform/processes';
 import { resolveSocketPath } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
 

@@ -1,7 +1,8 @@
 /** Defines the tables that say what a host runs: executors, tasks, queued commands and watched folders. */
 
-import { commandTaskProblem } from '@reelhost/daemon/command-task';
-import { readStdinPlaceholder, STDIN_RULE, TASK_STOP_SIGNALS } from '@reelhost/daemon/internal';
+import { commandTaskProblem } from '@reelhost/daemon/contracts/command-task';
+import { readStdinPlaceholder, STDIN_RULE } from '@reelhost/daemon/contracts/job-placeholders';
+import { TASK_STOP_SIGNALS } from '@reelhost/daemon/contracts/task-process';
 import { MAX_JOB_TIMEOUT_MS_EXTENSION, MAX_RETRIES, type ResourceCounts, readUses } from '@reelhost/protocol';
 import { z } from 'zod';
 import { patternProblem } from '../core/name-patterns.js';

@@ -1,5 +1,5 @@
 /** Formats the log events of `reelhost up` and its components as sentences for people. */
-import { ExitCode } from '@reelhost/daemon/exit-codes';
+import { ExitCode } from '@reelhost/daemon/process/exit-codes';
 
 /** One line of a log: the event's name, its level and its other fields. */
 export type LoggedEvent = Readonly<Record<string, unknown>> & {

@@ -3,8 +3,8 @@
  * first failure names the cause.
  */
 import { lookup } from 'node:dns/promises';
-import { readCaFile } from '@reelhost/daemon/extra-ca';
-import { type CheckResult, fail, pass, skip } from '@reelhost/daemon/host-check';
+import { type CheckResult, fail, pass, skip } from '@reelhost/daemon/contracts/host-check';
+import { readCaFile } from '@reelhost/daemon/net/extra-ca';
 import { connectionFailure, requestGateway, routeTo } from '../client/connect/gateway-call.js';
 import type { UpConfig } from '../config/config.js';
 import { planParts } from '../up/plan/plan.js';

@@ -1,4 +1,4 @@
-import { type CheckResult, pass, warn } from '@reelhost/daemon/host-check';
+import { type CheckResult, pass, warn } from '@reelhost/daemon/contracts/host-check';
 import { expectedExecutors } from '../client/health/part-troubles.js';
 import type { UpConfig } from '../config/config.js';
 import type { HostStatus } from '../status/host-status.js';

@@ -6,9 +6,11 @@
  * a 401 fails it, and other problems skip it. That is because scripts rely on `doctor` passing while the gateway is
  * unavailable, or while only the host's service can read the token file.
  */
-import { readCaFile } from '@reelhost/daemon/extra-ca';
-import { type CheckResult, fail, pass, skip } from '@reelhost/daemon/host-check';
-import { readFailureOf, readSettingsFile, senderIdOf } from '@reelhost/daemon/internal';
+
+import { type CheckResult, fail, pass, skip } from '@reelhost/daemon/contracts/host-check';
+import { senderIdOf } from '@reelhost/daemon/contracts/senders';
+import { readFailureOf, readSettingsFile } from '@reelhost/daemon/fs/settings-file';
+import { readCaFile } from '@reelhost/daemon/net/extra-ca';
 import { z } from 'zod';
 import { connectionFailure, requestGateway } from '../client/connect/gateway-call.js';
 import type { UpConfig } from '../config/config.js';

@@ -1,7 +1,7 @@
 /** Checks that the broker can tell its owner from the other users of a shared socket. */
 import { existsSync, statSync } from 'node:fs';
-import { type CheckResult, pass, warn } from '@reelhost/daemon/host-check';
-import { peerLookupProblem } from '@reelhost/daemon/internal';
+import { type CheckResult, pass, warn } from '@reelhost/daemon/contracts/host-check';
+import { peerLookupProblem } from '@reelhost/daemon/platform/peer-user';
 import { OWNER_SOCKET_SUFFIX } from '@reelhost/protocol/internal';
 
 /**

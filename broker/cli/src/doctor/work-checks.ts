@@ -1,7 +1,7 @@
 /** Checks for tasks and watches that are valid, but will not do what their owner expects. */
 import { existsSync } from 'node:fs';
-import { type CheckResult, warn } from '@reelhost/daemon/host-check';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
+import { type CheckResult, warn } from '@reelhost/daemon/contracts/host-check';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run-task';
 import { unlessInJob } from '../client/health/setup-warnings.js';
 import type { UpConfig } from '../config/config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';

@@ -1,5 +1,5 @@
 /** Implements `reelhost gateway invite`, which prints a code for one other host to join, and the line to type there. */
-import { isLoopback } from '@reelhost/daemon/loopback';
+import { isLoopback } from '@reelhost/daemon/net/loopback';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatMoment } from '../terminal/amounts.js';
 import { print, printJson, printNotice } from '../terminal/terminal.js';

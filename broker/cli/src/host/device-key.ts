@@ -4,9 +4,9 @@
  */
 import { createPublicKey, generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
 import { dirname } from 'node:path';
-import { readSecretFile } from '@reelhost/daemon/owned-file';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
-import { writeWhole } from '@reelhost/daemon/whole-file';
+import { readSecretFile } from '@reelhost/daemon/fs/owned-file';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import { expandHome } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 

@@ -4,9 +4,9 @@
  */
 import { existsSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { MAX_NOTE_CHARS } from '@reelhost/daemon/host-files';
-import { takeStateFolder } from '@reelhost/daemon/private-folder';
-import { readGate } from '@reelhost/daemon/work-gate';
+import { MAX_NOTE_CHARS } from '@reelhost/daemon/contracts/host-files';
+import { readGate } from '@reelhost/daemon/contracts/work-gate';
+import { takeStateFolder } from '@reelhost/daemon/fs/private-folder';
 import { rereadGate } from '../client/health/broker-status.js';
 import { locateNamedHost } from '../client/host/locate-host.js';
 import { readLiveBridges } from '../client/state-dir/bridge-status.js';

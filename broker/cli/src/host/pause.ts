@@ -1,6 +1,6 @@
 /** Implements `reelhost pause` and `resume`. */
-import { readHostFile } from '@reelhost/daemon/host-files';
-import { isPausedNow, readGate, readGuest, type WorkGate } from '@reelhost/daemon/work-gate';
+import { readHostFile } from '@reelhost/daemon/contracts/host-files';
+import { isPausedNow, readGate, readGuest, type WorkGate } from '@reelhost/daemon/contracts/work-gate';
 import type { HostPolicy } from '@reelhost/protocol';
 import { versionWarnings } from '../client/health/host-version.js';
 import { describePauseLimits, limitedBy, OLDER_BRIDGE } from '../client/jobs/interruption-effects.js';

@@ -1,10 +1,9 @@
 /** Implements `reelhost reload` and `restart NAME`, which send a request to the host and then poll its status file. */
 
 import { setTimeout as wait } from 'node:timers/promises';
-import type { BridgeJob } from '@reelhost/daemon/host-files';
-import { readGate } from '@reelhost/daemon/work-gate';
-import type { RuntimeView } from '@reelhost/protocol/internal';
-import { shellWord } from '@reelhost/protocol/internal';
+import type { BridgeJob } from '@reelhost/daemon/contracts/host-files';
+import { readGate } from '@reelhost/daemon/contracts/work-gate';
+import { type RuntimeView, shellWord } from '@reelhost/protocol/internal';
 import { inspect } from '../client/connect/connection.js';
 import { ANSWER_WITHIN_MS, askBroker, readExecutor } from '../client/health/broker-status.js';
 import { editedScriptWarnings } from '../client/health/edited-scripts.js';

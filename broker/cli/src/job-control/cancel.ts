@@ -1,9 +1,10 @@
 /** Implements `reelhost cancel`, which ends running and waiting jobs. */
 
-import type { BridgeJob } from '@reelhost/daemon/host-files';
-import { chunkParentOf, hasReachableChunks, stateDirOf } from '@reelhost/daemon/internal';
-import { jobsWithChunks, removeChunks } from '@reelhost/daemon/kept-chunks';
-import { LOCAL_RUN_TASK, sweepWorkFolders } from '@reelhost/daemon/local-run';
+import { chunkParentOf, hasReachableChunks } from '@reelhost/daemon/contracts/chunk-notes';
+import type { BridgeJob } from '@reelhost/daemon/contracts/host-files';
+import { jobsWithChunks, removeChunks } from '@reelhost/daemon/contracts/kept-chunks';
+import { LOCAL_RUN_TASK, sweepWorkFolders } from '@reelhost/daemon/contracts/local-run';
+import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { withBroker } from '../client/connect/broker-access.js';
 import { inspect } from '../client/connect/connection.js';

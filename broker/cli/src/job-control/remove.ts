@@ -4,7 +4,7 @@
  */
 
 import { rmSync } from 'node:fs';
-import { jobFile, LOCAL_RUN_TASK, removeLocalOrder } from '@reelhost/daemon/local-run';
+import { jobFile, LOCAL_RUN_TASK, removeLocalOrder } from '@reelhost/daemon/contracts/local-run';
 import { assumedSubmitter, type JobView } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { withBroker } from '../client/connect/broker-access.js';

@@ -3,9 +3,8 @@
  * refuses the rerun if the journal and the job's order no longer hold all of them.
  */
 
-import { hasCommandOrder, orderFile, readOrderedEnvironment } from '@reelhost/daemon/internal';
-import type { JobView } from '@reelhost/protocol/internal';
-import { shellWord } from '@reelhost/protocol/internal';
+import { hasCommandOrder, orderFile, readOrderedEnvironment } from '@reelhost/daemon/contracts/command-order';
+import { type JobView, shellWord } from '@reelhost/protocol/internal';
 import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connect/connection.js';
 import { OWN_SUBMITTERS } from '../client/jobs/job-filter.js';

@@ -1,14 +1,14 @@
 /** Handles `retry` for jobs that have an order or `pass_env` variables. */
+
 import {
-  claimJob,
   hasCommandOrder,
   hasOrdersFolder,
-  openClaims,
   orderFile,
   readOrderedCommand,
   readOrderedEnvironment,
-} from '@reelhost/daemon/internal';
-import { writeWhole } from '@reelhost/daemon/whole-file';
+} from '@reelhost/daemon/contracts/command-order';
+import { claimJob, openClaims } from '@reelhost/daemon/contracts/order-claims';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import type { BrokerClient } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connect/connection.js';
 import type { JobEntry } from '../client/jobs/history.js';

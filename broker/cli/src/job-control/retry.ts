@@ -3,8 +3,8 @@
  * that failed with them.
  */
 
-import { isCommandTask } from '@reelhost/daemon/internal';
-import { LOCAL_RUN_TASK, readLocalOrder, renewLocalOrder } from '@reelhost/daemon/local-run';
+import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
+import { LOCAL_RUN_TASK, readLocalOrder, renewLocalOrder } from '@reelhost/daemon/contracts/local-run';
 import { type BrokerClient, BrokerError, type JobOutcome } from '@reelhost/sdk';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';
 import { withBroker } from '../client/connect/broker-access.js';

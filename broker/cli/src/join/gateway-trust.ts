@@ -1,6 +1,6 @@
 /** Decides whether a host may dial the gateway that a platform's answer names. */
 import { isIP } from 'node:net';
-import { isLoopback } from '@reelhost/daemon/loopback';
+import { isLoopback } from '@reelhost/daemon/net/loopback';
 
 /** A `foreign` gateway needs the owner's consent. `why` completes the sentence "the platform names …". */
 export type GatewayTrust =

@@ -4,8 +4,8 @@
  * only stores a token.
  */
 import { hostname } from 'node:os';
-import { isLoopback } from '@reelhost/daemon/loopback';
-import { parseStoreEntry } from '@reelhost/daemon/store-rule';
+import { isLoopback } from '@reelhost/daemon/net/loopback';
+import { parseStoreEntry } from '@reelhost/daemon/net/store-rule';
 import { patienceOf } from '../client/host/patience.js';
 import { askUp } from '../client/host/requests.js';
 import { readConfig } from '../config/config.js';

@@ -1,6 +1,6 @@
 /** Defines the types and functions that `leave` and the ways to join (approval, invitation, as a sender) share. */
 import { existsSync } from 'node:fs';
-import { readCaFile } from '@reelhost/daemon/extra-ca';
+import { readCaFile } from '@reelhost/daemon/net/extra-ca';
 import type { UpConfig } from '../config/config.js';
 import type { HostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';

@@ -4,8 +4,8 @@
  * object store is the gateway's own.
  */
 import { isIP } from 'node:net';
-import { authorityFingerprint, PAIR_PATH, type PairRequest, pairingText } from '@reelhost/daemon/pairing';
-import { mayAskProxy, mayConnect, ownNetworks } from '@reelhost/daemon/store-rule';
+import { authorityFingerprint, PAIR_PATH, type PairRequest, pairingText } from '@reelhost/daemon/contracts/pairing';
+import { mayAskProxy, mayConnect, ownNetworks } from '@reelhost/daemon/net/store-rule';
 import { z } from 'zod';
 import { callGateway } from '../client/connect/gateway-call.js';
 import { CommandError, ExitCode } from '../exit-codes.js';

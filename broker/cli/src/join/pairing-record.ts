@@ -6,10 +6,10 @@
 
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { readOwnedFile } from '@reelhost/daemon/owned-file';
-import { flushFolderSync } from '@reelhost/daemon/platform';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
-import { writeWhole } from '@reelhost/daemon/whole-file';
+import { readOwnedFile } from '@reelhost/daemon/fs/owned-file';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
+import { flushFolderSync } from '@reelhost/daemon/platform/flush';
 import { z } from 'zod';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { Approval, Grant } from './platform-api.js';

@@ -1,5 +1,6 @@
 /** Formats the stored output of a job for display. */
-import { type GapReason, type OutputStream, outputDirOf, readOutput } from '@reelhost/daemon/internal';
+import { type GapReason, type OutputStream, outputDirOf } from '@reelhost/daemon/output/pieces';
+import { readOutput } from '@reelhost/daemon/output/reader';
 
 /** How much of each stream is shown. `reelhost follow` shows the rest. */
 const TAIL_BYTES = 262_144;

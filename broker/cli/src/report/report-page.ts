@@ -1,6 +1,6 @@
 /** Renders the daily report as one HTML page, with timelines of the jobs, their durations, and failures by reason. */
-import { responsiveLanesSvg, type Span, type Stretch } from '@reelhost/daemon/timeline-lanes';
-import { escapeHtml, legend, timelinePage } from '@reelhost/daemon/timeline-markup';
+import { responsiveLanesSvg, type Span, type Stretch } from '@reelhost/daemon/timeline/timeline-lanes';
+import { escapeHtml, legend, timelinePage } from '@reelhost/daemon/timeline/timeline-markup';
 import type { JobEntry, OpEntry } from '../client/jobs/history.js';
 import { type IdFormat, shortId } from '../client/jobs/job-ids.js';
 import { assignLanes, type DaySummary, union } from '../core/day-summary.js';

@@ -2,8 +2,8 @@
 
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { readFailureOf, readSettingsFile } from '@reelhost/daemon/internal';
-import type { LocalRunOrder } from '@reelhost/daemon/local-run';
+import type { LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
+import { readFailureOf, readSettingsFile } from '@reelhost/daemon/fs/settings-file';
 import { configPath, expandHome } from '../config/paths.js';
 import { HOW_TO_JOIN, storedCredential } from '../config/sender-credential.js';
 import { usage } from '../exit-codes.js';

@@ -4,7 +4,7 @@ import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { isProcessAlive } from '@reelhost/daemon/platform';
+import { isProcessAlive } from '@reelhost/daemon/platform/processes';
 import { FaultyDisk, requires, Scope, spawnReelhost, TestFleet, until } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ChunkHost, LONG_WAIT, SELDOM } from '../../tests/chunk-host.js';

@@ -1,7 +1,7 @@
 /** Copies ffmpeg's log to standard error while the executor writes it. Measurements and errors are in that log. */
 import { closeSync, createReadStream, existsSync, fstatSync, openSync, readSync, rmSync, statSync } from 'node:fs';
 import { StringDecoder } from 'node:string_decoder';
-import { LineTail } from '@reelhost/daemon/internal';
+import { LineTail } from '@reelhost/daemon/output/reader';
 import type { ProgressLine } from '../terminal/progress-line.js';
 import { printable } from '../terminal/terminal.js';
 

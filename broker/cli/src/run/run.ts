@@ -5,9 +5,9 @@
 
 import { existsSync, statSync } from 'node:fs';
 import { basename, isAbsolute } from 'node:path';
-import { hasReachableChunks } from '@reelhost/daemon/internal';
-import { removeChunks } from '@reelhost/daemon/kept-chunks';
-import { jobFile, LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/local-run';
+import { hasReachableChunks } from '@reelhost/daemon/contracts/chunk-notes';
+import { removeChunks } from '@reelhost/daemon/contracts/kept-chunks';
+import { jobFile, LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/contracts/local-run';
 import { bytesOf, MAX_FILE_NAME_BYTES } from '@reelhost/media/internal';
 import { shellWord } from '@reelhost/protocol/internal';
 import type { BrokerClient, JobHandle, JobOutcome, ProgressReport } from '@reelhost/sdk';

@@ -2,8 +2,8 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { systemProgram } from '@reelhost/daemon/internal';
-import { isProcessAlive } from '@reelhost/daemon/processes';
+import { isProcessAlive } from '@reelhost/daemon/platform/processes';
+import { systemProgram } from '@reelhost/daemon/platform/system-folders';
 import { repositoryRoot, requires, until } from '@reelhost/fixtures/harness';
 import { describe, expect, type TestContext, test } from 'vitest';
 import { User } from '../../tests/user.js';

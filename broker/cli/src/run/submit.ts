@@ -3,8 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { basename } from 'node:path';
-import { passedVariables } from '@reelhost/daemon/internal';
-import { freeChunks, jobsWithChunks, removeChunks } from '@reelhost/daemon/kept-chunks';
+import { freeChunks, jobsWithChunks, removeChunks } from '@reelhost/daemon/contracts/kept-chunks';
 import {
   type FoundFile,
   isOrderSweepDue,
@@ -15,8 +14,9 @@ import {
   removeLocalOrder,
   renewLocalOrder,
   writeLocalOrder,
-} from '@reelhost/daemon/local-run';
-import { writeWhole } from '@reelhost/daemon/whole-file';
+} from '@reelhost/daemon/contracts/local-run';
+import { passedVariables } from '@reelhost/daemon/contracts/run-variables';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import { isInterruptedStep } from '@reelhost/protocol/internal';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
 import { codeOf, inspect, requireStateDir } from '../client/connect/connection.js';

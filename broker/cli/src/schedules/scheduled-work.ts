@@ -5,7 +5,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
-import { readOrderedCommand } from '@reelhost/daemon/internal';
+import { readOrderedCommand } from '@reelhost/daemon/contracts/command-order';
 import {
   commandLine,
   isOlderThan,

@@ -5,9 +5,9 @@
 
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { readFailureOf, readOwnedSettings, readSettingsFile } from '@reelhost/daemon/internal';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
-import { writeWhole } from '@reelhost/daemon/whole-file';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { readFailureOf, readOwnedSettings, readSettingsFile } from '@reelhost/daemon/fs/settings-file';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import { parse } from 'smol-toml';
 import { checkConfig, readConfig, type UpConfig } from '../config/config.js';
 import { IDLE_STOP_SEC, LOCAL_HOST_CONFIG } from '../config/local-host-config.js';

@@ -4,8 +4,8 @@
  */
 
 import { existsSync } from 'node:fs';
-import type { CheckResult } from '@reelhost/daemon/host-check';
-import { isLoopback } from '@reelhost/daemon/loopback';
+import type { CheckResult } from '@reelhost/daemon/contracts/host-check';
+import { isLoopback } from '@reelhost/daemon/net/loopback';
 import { shellWord } from '@reelhost/protocol/internal';
 import { checkExecutors } from '../config/handover.js';
 import { LOCAL_HOST_CONFIG } from '../config/local-host-config.js';

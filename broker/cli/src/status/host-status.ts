@@ -3,11 +3,11 @@
  * whether the host is healthy, and what to do if not. A problem's code never changes, but its message may.
  */
 
-import type { GuestStatusFile } from '@reelhost/daemon/host-files';
+import type { GuestStatusFile } from '@reelhost/daemon/contracts/host-files';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run-task';
+import { readGate, readGuest, type WorkGate } from '@reelhost/daemon/contracts/work-gate';
 import { INSTALL_HINT } from '@reelhost/daemon/install-hint';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run-task';
-import { isProcessAlive } from '@reelhost/daemon/processes';
-import { readGate, readGuest, type WorkGate } from '@reelhost/daemon/work-gate';
+import { isProcessAlive } from '@reelhost/daemon/platform/processes';
 import { serviceStart } from '../client/caller/own-service.js';
 import { type BrokerStatus, readBrokerStatus } from '../client/health/broker-status.js';
 import { restartAdvice } from '../client/health/ffmpeg-probing.js';

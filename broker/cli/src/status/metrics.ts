@@ -5,7 +5,7 @@
  */
 
 import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { temporaryName } from '@reelhost/daemon/internal';
+import { temporaryName } from '@reelhost/daemon/fs/whole-file';
 import { series } from '@reelhost/daemon/prometheus';
 import { JOB_STATES } from '@reelhost/sdk';
 import { expandHome, type PathOptions } from '../config/paths.js';

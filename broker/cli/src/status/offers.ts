@@ -1,5 +1,6 @@
 /** Reads and describes the tasks that a running host offers to its gateway. */
-import { describeRange, OFFERS_TASK, type OfferState } from '@reelhost/daemon/internal';
+import { describeRange, type OfferState } from '@reelhost/daemon/contracts/offers';
+import { OFFERS_TASK } from '@reelhost/protocol/internal';
 import type { BrokerStatus } from '../client/health/broker-status.js';
 import { possibleServers } from '../client/health/part-tasks.js';
 import type { Trouble } from '../client/health/trouble.js';

@@ -2,8 +2,9 @@
 
 import { existsSync, readFileSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
-import { jobPlaceholdersOf } from '@reelhost/daemon/command-task';
-import { COMMAND_TASKS, type OrderedCommand, programProblem } from '@reelhost/daemon/internal';
+import { COMMAND_TASKS, type OrderedCommand } from '@reelhost/daemon/contracts/command-order';
+import { jobPlaceholdersOf } from '@reelhost/daemon/contracts/command-task';
+import { programProblem } from '@reelhost/daemon/platform/programs';
 import { commandLine } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { outsideJob } from '../client/caller/outside-job.js';

@@ -7,20 +7,17 @@ import { randomBytes } from 'node:crypto';
 import { copyFileSync, existsSync, linkSync, rmSync, statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import {
-  type Claim,
-  claimJob,
-  diskSpaceSync,
   ORDER_FILES,
   type OrderedCommand,
   type OrderedEnvironment,
   type OrderFile,
-  openClaims,
   orderFile,
   ordersFolder,
-  SourceCacheFolder,
-  settleDisk,
-} from '@reelhost/daemon/internal';
-import { flushFile, flushFolder } from '@reelhost/daemon/platform';
+} from '@reelhost/daemon/contracts/command-order';
+import { type Claim, claimJob, openClaims } from '@reelhost/daemon/contracts/order-claims';
+import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
+import { diskSpaceSync, settleDisk } from '@reelhost/daemon/platform/disk-space';
+import { flushFile, flushFolder } from '@reelhost/daemon/platform/flush';
 import { withOrderMark } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError, type RawJson } from '@reelhost/sdk';
 import { requireCurrentRelease, requireStateDir } from '../client/connect/connection.js';

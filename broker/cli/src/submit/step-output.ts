@@ -8,16 +8,10 @@
  */
 import { createHash } from 'node:crypto';
 import { setImmediate as nextRound, setTimeout as wait } from 'node:timers/promises';
-import {
-  freeUnreplayable,
-  isUnreplayable,
-  type OutputPart,
-  OutputReader,
-  type OutputStream,
-  outputDirOf,
-  readOutput,
-  writeReadPosition,
-} from '@reelhost/daemon/internal';
+import { type OutputStream, outputDirOf } from '@reelhost/daemon/output/pieces';
+import { writeReadPosition } from '@reelhost/daemon/output/read-position';
+import { type OutputPart, OutputReader, readOutput } from '@reelhost/daemon/output/reader';
+import { freeUnreplayable, isUnreplayable } from '@reelhost/daemon/output/unreplayable';
 import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connect/connection.js';
 import { reportUndelivered, type Step, startAfresh } from '../client/steps/step-request.js';

@@ -1,7 +1,7 @@
 /** `--step` and plain waits in scripts that run as jobs of a real host. */
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { jobFile } from '@reelhost/daemon/local-run';
+import { jobFile } from '@reelhost/daemon/contracts/local-run';
 import { repositoryRoot, requires, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { User } from '../../tests/user.js';

@@ -1,7 +1,7 @@
 /** Implements `reelhost submit --step`, which submits a job or finds the recorded one, and exits with its outcome. */
 import { createHash, type Hash, randomBytes } from 'node:crypto';
 import { constants } from 'node:os';
-import { isCommandTask } from '@reelhost/daemon/internal';
+import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
 import type { BrokerClient, EnqueueRequest, JobHandle, OutcomeError } from '@reelhost/sdk';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';
 import { enqueueJob } from '../client/jobs/unconfirmed-job.js';

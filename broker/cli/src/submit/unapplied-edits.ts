@@ -1,5 +1,5 @@
 /** Warns at `submit` if the job will run with an older configuration or script than the one on the disk. */
-import { answersSoon } from '@reelhost/daemon/internal';
+import { answersSoon } from '@reelhost/daemon/fs/disk-wait';
 import { enclosingJob } from '../client/caller/enclosing-job.js';
 import { editedScriptWarnings } from '../client/health/edited-scripts.js';
 import { configChanged } from '../client/health/part-troubles.js';

@@ -3,7 +3,7 @@
  * stripped of everything that could control a terminal, except the colours added here. Colour is never the only carrier
  * of a meaning.
  */
-import { escapeCharacter } from '@reelhost/daemon/log-output';
+import { escapeCharacter } from '@reelhost/daemon/log/log-output';
 import { cellsOf, firstCells } from './cells.js';
 
 /** Control characters, and the marks that turn the direction of text or break a line. */

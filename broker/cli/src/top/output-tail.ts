@@ -1,7 +1,8 @@
 /** Follows the end of a job's output, in bounded memory and with bounded work per poll. */
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
-import { type OutputPart, OutputReader, outputDirOf } from '@reelhost/daemon/internal';
-import { jobFile } from '@reelhost/daemon/local-run';
+import { jobFile } from '@reelhost/daemon/contracts/local-run';
+import { outputDirOf } from '@reelhost/daemon/output/pieces';
+import { type OutputPart, OutputReader } from '@reelhost/daemon/output/reader';
 import { isJobId } from '@reelhost/protocol';
 import { gapText } from '../logs/job-output.js';
 

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, readlinkSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { processTable, readProcess } from '@reelhost/daemon/platform';
+import { processTable, readProcess } from '@reelhost/daemon/platform/processes';
 import { ENGINE, requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { type ContainerOwner, ENDLESS, GPU, test } from '../../tests/container-owner.js';

@@ -1,8 +1,7 @@
 /** At SIGUSR1, a Node process without a listener opens its debugger on a port that every local user can reach. */
 import { readdirSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { processTable } from '@reelhost/daemon/platform';
-import { isProcessAlive } from '@reelhost/daemon/processes';
+import { isProcessAlive, processTable } from '@reelhost/daemon/platform/processes';
 import { requires, until } from '@reelhost/fixtures/harness';
 import { expect, onTestFinished, test } from 'vitest';
 import { User } from '../../tests/user.js';

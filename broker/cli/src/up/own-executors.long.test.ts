@@ -1,7 +1,7 @@
 /** Living with executors of your own: stops, pauses, silence and crashes, with real processes. */
 import { createRequire } from 'node:module';
 import { getPriority } from 'node:os';
-import { isProcessAlive } from '@reelhost/daemon/processes';
+import { isProcessAlive } from '@reelhost/daemon/platform/processes';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { eventually, python, test } from '../../tests/owner.js';

@@ -2,8 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
-import { readProcess } from '@reelhost/daemon/platform';
-import { isProcessAlive } from '@reelhost/daemon/processes';
+import { isProcessAlive, readProcess } from '@reelhost/daemon/platform/processes';
 import { descendantsOf, requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { eventually, type Owner, test } from '../../tests/owner.js';

@@ -1,7 +1,7 @@
 /** Executors that stop while idle, and start for a job. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { isProcessAlive } from '@reelhost/daemon/processes';
+import { isProcessAlive } from '@reelhost/daemon/platform/processes';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { eventually, type Owner, test } from '../../tests/owner.js';

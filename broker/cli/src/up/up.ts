@@ -3,8 +3,9 @@
  * start if a broker already answers on the socket.
  */
 import { dirname } from 'node:path';
-import { programProblem, reclaimSocket } from '@reelhost/daemon/internal';
-import { makePrivateFolder, takeStateFolder } from '@reelhost/daemon/private-folder';
+import { reclaimSocket } from '@reelhost/daemon/fs/borrowed-socket';
+import { makePrivateFolder, takeStateFolder } from '@reelhost/daemon/fs/private-folder';
+import { programProblem } from '@reelhost/daemon/platform/programs';
 import { earlyEndWarning } from '../client/caller/caller-unit.js';
 import { readBrokerStatus } from '../client/health/broker-status.js';
 import { printSetupWarnings } from '../client/health/setup-warnings.js';

@@ -6,15 +6,9 @@
 
 import { createReadStream, existsSync, fstatSync } from 'node:fs';
 import { setImmediate as nextRound, setTimeout as wait } from 'node:timers/promises';
-import {
-  LineTail,
-  type OutputPart,
-  OutputReader,
-  type OutputStream,
-  outputDirOf,
-  outputRemovedAt,
-} from '@reelhost/daemon/internal';
-import { jobFile, LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
+import { jobFile, LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run';
+import { type OutputStream, outputDirOf, outputRemovedAt } from '@reelhost/daemon/output/pieces';
+import { LineTail, type OutputPart, OutputReader } from '@reelhost/daemon/output/reader';
 import type { ReportedFacts } from '@reelhost/protocol/internal';
 import type { JobOutcome } from '@reelhost/sdk';
 import { shortId } from '../client/jobs/job-ids.js';

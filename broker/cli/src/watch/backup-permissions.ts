@@ -6,7 +6,8 @@
  */
 import type { BigIntStats } from 'node:fs';
 import * as fs from 'node:fs/promises';
-import { copyAttributes, systemProgram } from '@reelhost/daemon/internal';
+import { copyAttributes } from '@reelhost/daemon/fs/attributes';
+import { systemProgram } from '@reelhost/daemon/platform/system-folders';
 
 const READ = 0o4;
 const ENTER = 0o1;

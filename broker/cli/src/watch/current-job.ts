@@ -9,7 +9,9 @@
  * - the job of a task without `{out}`, because the watch does not know its outputs
  * - a job submitted by a release before 0.12.0, if that watch stopped before it saw the outcome
  */
-import { fileErrorMessage, readOutputMarks } from '@reelhost/daemon/internal';
+
+import { readOutputMarks } from '@reelhost/daemon/contracts/output-marks';
+import { fileErrorMessage } from '@reelhost/protocol/internal';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
 import { codeOf, inspect } from '../client/connect/connection.js';
 import { isAwaited, setAwaited } from '../client/state-dir/awaited-jobs.js';

@@ -1,8 +1,10 @@
 /** Builds and submits the job for a watched file: an ffmpeg job, or a job of any task. */
 
 import { basename, dirname, join } from 'node:path';
-import { fileErrorMessage, makeFolder, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
+import { TOKEN_FILE_VARIABLE } from '@reelhost/daemon/contracts/offers';
+import { makeFolder } from '@reelhost/daemon/fs/durable-names';
 import { bytesOf, fitStem } from '@reelhost/media/internal';
+import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
 import { inspect } from '../client/connect/connection.js';
 import { type HostChoice, openHost } from '../client/host/local-host.js';

@@ -1,6 +1,6 @@
 /** Decides by name what a watch encodes and what it ignores. Everything else is reported as skipped. */
 import { parse } from 'node:path';
-import { isBackup } from '@reelhost/daemon/internal';
+import { isBackup } from '@reelhost/daemon/fs/backups';
 
 const setOf = (text: string): ReadonlySet<string> => new Set(text.trim().split(/\s+/));
 

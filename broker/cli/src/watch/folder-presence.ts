@@ -1,7 +1,8 @@
 /** Checks that the watched folder and the output folder exist, and creates the output folder where that is safe. */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { isDiskError, makeFolder } from '@reelhost/daemon/internal';
+import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
+import { makeFolder } from '@reelhost/daemon/fs/durable-names';
 import { expandHome, isFolder, type PathOptions } from '../config/paths.js';
 import { OutMount } from './out-mount.js';
 import { stateFolderOf } from './watch-state.js';

@@ -15,8 +15,8 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
-import { systemProgram } from '@reelhost/daemon/internal';
-import { markOf } from '@reelhost/daemon/local-run';
+import { markOf } from '@reelhost/daemon/contracts/local-run';
+import { systemProgram } from '@reelhost/daemon/platform/system-folders';
 import { nameMatcher } from '../core/name-patterns.js';
 import { runShort } from '../short-program.js';
 import { hasExtension, isDerived, isHousekeeping, isMedia, isSidecar, stemOf, whyNotEncoded } from './file-kinds.js';

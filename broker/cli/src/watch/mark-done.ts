@@ -7,7 +7,7 @@
  * records that protect other files' results.
  */
 import { join } from 'node:path';
-import { fileErrorMessage } from '@reelhost/daemon/internal';
+import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { isFolder } from '../config/paths.js';
 import { CommandError, ExitCode, usage } from '../exit-codes.js';
 import { printNotice } from '../terminal/terminal.js';

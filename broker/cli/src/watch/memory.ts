@@ -5,7 +5,7 @@
  */
 
 import { dirname } from 'node:path';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { StateFile } from './state-file.js';
 

@@ -10,7 +10,7 @@
  * A queued task reads its file when it starts. If another file has taken the name by then, that run makes no backup.
  */
 import { dirname, join } from 'node:path';
-import { keptResultsText } from '@reelhost/daemon/internal';
+import { keptResultsText } from '@reelhost/daemon/fs/backups';
 import { isMedia } from './file-kinds.js';
 import { missingFiles, statFile, type WatchedFile } from './folder.js';
 import type { Memo, WatchMemory } from './memory.js';

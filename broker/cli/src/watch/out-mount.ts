@@ -8,9 +8,9 @@
  */
 import { opendirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { liesOnMount, listMounts } from '@reelhost/daemon/internal';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
-import { writeWhole } from '@reelhost/daemon/whole-file';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
+import { liesOnMount, listMounts } from '@reelhost/daemon/platform/mounts';
 import { digest } from './identity.js';
 
 /** A recorded mount point with nothing mounted on it. */

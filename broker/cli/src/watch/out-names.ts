@@ -7,7 +7,8 @@
  */
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 import { extname, join } from 'node:path';
-import { appendDurably, fileErrorMessage } from '@reelhost/daemon/internal';
+import { appendDurably } from '@reelhost/daemon/fs/durable-names';
+import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
 /**

@@ -1,7 +1,7 @@
 /** Which marks a name keeps from its earlier versions. */
 import { linkSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileMark } from '@reelhost/daemon/local-run';
+import { fileMark } from '@reelhost/daemon/contracts/local-run';
 import { expect, it } from 'vitest';
 import { dir } from '../../tests/host.js';
 import { fingerprintsAfter } from './result-fingerprints.js';

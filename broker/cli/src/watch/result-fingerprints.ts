@@ -6,8 +6,11 @@
  */
 import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { isBackup, isDiskError, isPlaylist, readOutputMarks } from '@reelhost/daemon/internal';
-import { fileMark } from '@reelhost/daemon/local-run';
+import { fileMark } from '@reelhost/daemon/contracts/local-run';
+import { readOutputMarks } from '@reelhost/daemon/contracts/output-marks';
+import { isBackup } from '@reelhost/daemon/fs/backups';
+import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
+import { isPlaylist } from '@reelhost/daemon/fs/playlist-file';
 import { fieldsOf, listOf, numberOf, textOf } from '../core/json-fields.js';
 import type { Memo } from './memory.js';
 

@@ -4,7 +4,8 @@
  */
 import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { fileErrorMessage, isBackup } from '@reelhost/daemon/internal';
+import { isBackup } from '@reelhost/daemon/fs/backups';
+import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { keyOf } from './out-names.js';
 

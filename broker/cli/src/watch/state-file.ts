@@ -3,8 +3,8 @@
  * share the file without a lock, so another one may append to it or replace it between any two calls.
  */
 import { existsSync, readFileSync, type Stats, statSync } from 'node:fs';
-import { appendDurably } from '@reelhost/daemon/internal';
-import { writeWhole } from '@reelhost/daemon/whole-file';
+import { appendDurably } from '@reelhost/daemon/fs/durable-names';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 
 type Fingerprint = Pick<Stats, 'ino' | 'size' | 'mtimeMs'>;
 

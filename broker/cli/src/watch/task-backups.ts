@@ -17,15 +17,14 @@ import { basename, dirname, join } from 'node:path';
 import {
   backupNumber,
   backupStem,
-  flushFile,
-  flushFolder,
-  haveSameBytes,
   isBackup,
   MAX_BACKUP_STEM_BYTES,
   nameBeforeBackup,
-  pathExists,
   tryBackupName,
-} from '@reelhost/daemon/internal';
+} from '@reelhost/daemon/fs/backups';
+import { pathExists } from '@reelhost/daemon/fs/disk-errors';
+import { haveSameBytes } from '@reelhost/daemon/fs/same-bytes';
+import { flushFile, flushFolder } from '@reelhost/daemon/platform/flush';
 import { copyFolderPermissions, copyGroup, copyWithPermissions } from './backup-permissions.js';
 import { digest } from './identity.js';
 import { removeAbandonedCopies, withUnfinishedCopies } from './unfinished-copies.js';

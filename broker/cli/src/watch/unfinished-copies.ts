@@ -7,9 +7,10 @@ import { rmSync } from 'node:fs';
 import { lstat, readdir, rename } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { removeTree } from '@reelhost/daemon/folder-tree';
-import { bootId, pidNamespace } from '@reelhost/daemon/internal';
-import { processMark } from '@reelhost/daemon/processes';
+import { removeTree } from '@reelhost/daemon/fs/folder-tree';
+import { bootId } from '@reelhost/daemon/platform/boot';
+import { pidNamespace } from '@reelhost/daemon/platform/pid-namespace';
+import { processMark } from '@reelhost/daemon/platform/processes';
 import { digest } from './identity.js';
 
 /** A copy's name holds the pid's scope (host, namespace, user), the pid, the process's start and a random part. */

@@ -4,8 +4,9 @@
  */
 import { dirname } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { appendDurably, fileErrorMessage } from '@reelhost/daemon/internal';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { appendDurably } from '@reelhost/daemon/fs/durable-names';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { loadSqlite } from '../client/state-dir/lock-database.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { Setup } from './setup.js';

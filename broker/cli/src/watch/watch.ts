@@ -11,8 +11,10 @@
  * that fails is reported, and ignored until it changes or until `--retry`. If the cause is external, such as a full
  * disk or a missing ffmpeg, all files wait. The watch also waits for a folder whose disk was removed.
  */
-import { fileErrorMessage, isDiskError } from '@reelhost/daemon/internal';
-import { onStopSignal } from '@reelhost/daemon/stop-signals';
+
+import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
+import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
+import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError, type JobHandle, type JobOutcome } from '@reelhost/sdk';
 import { asCommandError } from '../client/connect/broker-access.js';
 import { untilLost } from '../client/host/local-host.js';

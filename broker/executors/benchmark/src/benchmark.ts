@@ -5,8 +5,8 @@
 
 import { statusOf } from '@reelhost/containers/engine';
 import type { ContainerPlan } from '@reelhost/containers/hardening';
-import { type BenchmarkIteration, type BenchmarkResult, RUNNING_STAGE } from '@reelhost/daemon/benchmark';
-import { awakeClock } from '@reelhost/daemon/internal';
+import { type BenchmarkIteration, type BenchmarkResult, RUNNING_STAGE } from '@reelhost/daemon/contracts/benchmark';
+import { awakeClock } from '@reelhost/protocol/internal';
 import type { TaskContext } from '@reelhost/sdk';
 import type { ReadyHost } from './container-host.js';
 import { containerPlan } from './container-plan.js';

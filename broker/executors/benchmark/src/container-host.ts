@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { FoundEngine } from '@reelhost/containers/find';
 import { generation, isFromEarlierBoot, isUseless, LABEL } from '@reelhost/containers/labels';
 import { Removals } from '@reelhost/containers/removals';
-import type { Logger } from '@reelhost/daemon';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { createProgramGuard, type ProgramGuard } from '@reelhost/sdk/program-guard';
 import { builtFile } from '@reelhost/session-ops/built-file';
 import { CONTAINER_KIND } from './container-plan.js';

@@ -1,7 +1,7 @@
 /** Checks for `reelhost doctor` whether this host can run benchmarks. */
 import { Removals } from '@reelhost/containers/removals';
-import { createLog } from '@reelhost/daemon';
-import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/host-check';
+import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/contracts/host-check';
+import { createLog } from '@reelhost/daemon/log/daemon-log';
 import { findHost } from './find-host.js';
 import type { Options } from './options.js';
 import { runTrial } from './trial.js';

@@ -1,6 +1,6 @@
-/** Starts the benchmark executor. `@reelhost/daemon/benchmark` describes its tasks. */
-import type { CheckResult } from '@reelhost/daemon/host-check';
-import { runExecutor } from '@reelhost/session-ops/internal';
+/** Starts the benchmark executor. `@reelhost/daemon/contracts/benchmark` describes its tasks. */
+import type { CheckResult } from '@reelhost/daemon/contracts/host-check';
+import { runExecutor } from '@reelhost/session-ops/executor-shell';
 import { describeOptions, readOptions } from '@reelhost/session-ops/options';
 import { OPTIONS, type Options } from './options.js';
 

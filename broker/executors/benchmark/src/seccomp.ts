@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import type { FoundEngine } from '@reelhost/containers/find';
-import { keepSource } from '@reelhost/session-ops/internal';
+import { keepSource } from '@reelhost/session-ops/kept-code';
 import type { Options } from './options.js';
 
 interface Rule {

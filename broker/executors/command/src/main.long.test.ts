@@ -1,8 +1,8 @@
 /** The command executor as a process, with the real broker. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { writeHostFile } from '@reelhost/daemon/host-files';
-import { processTable } from '@reelhost/daemon/platform';
+import { writeHostFile } from '@reelhost/daemon/contracts/host-files';
+import { processTable } from '@reelhost/daemon/platform/processes';
 import { BrokerHome, Scope, spawnReelhost } from '@reelhost/fixtures/harness';
 import { BrokerClient } from '@reelhost/sdk';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -2,12 +2,13 @@
  * Implements `reelhost executor command`. It serves one program as a task, or under `reelhost up` all the host's tasks.
  */
 import { getPriority, setPriority } from 'node:os';
-import type { Logger } from '@reelhost/daemon';
-import type { CheckResult } from '@reelhost/daemon/host-check';
-import { FLEET_FLAGS, SHARED_FLAG } from '@reelhost/daemon/internal';
-import { NICENESS } from '@reelhost/daemon/platform';
-import { onStopSignal } from '@reelhost/daemon/stop-signals';
-import { runExecutor } from '@reelhost/session-ops/internal';
+import type { CheckResult } from '@reelhost/daemon/contracts/host-check';
+import { FLEET_FLAGS } from '@reelhost/daemon/contracts/offers';
+import { SHARED_FLAG } from '@reelhost/daemon/contracts/task-process';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
+import { NICENESS } from '@reelhost/daemon/platform/niceness';
+import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
+import { runExecutor } from '@reelhost/session-ops/executor-shell';
 import { type Invocation, readInvocation, USAGE } from './task/options.js';
 import { serveShared } from './task/shared-tasks.js';
 import { TaskProcess } from './task/task-process.js';

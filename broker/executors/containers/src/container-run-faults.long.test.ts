@@ -1,6 +1,6 @@
 /** Commands in an engine that fails, hangs or lies. No real engine is needed. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createLog } from '@reelhost/daemon';
+import { createLog } from '@reelhost/daemon/log/daemon-log';
 import { afterEach, expect, it } from 'vitest';
 import { type Command, type ContainerEnd, runContainer } from './container-run.js';
 import { Engine } from './engine/engine.js';

@@ -9,7 +9,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Duplex, Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { awakeClock } from '@reelhost/daemon/internal';
+import { awakeClock } from '@reelhost/protocol/internal';
 import { TaskError } from '@reelhost/sdk';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import type { Container, ContainerInspectInfo } from 'dockerode';

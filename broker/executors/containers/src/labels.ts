@@ -4,8 +4,7 @@
  */
 import { readFileSync, readlinkSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { hasProcessEnded } from '@reelhost/daemon/platform';
-import { processMark } from '@reelhost/daemon/processes';
+import { hasProcessEnded, processMark } from '@reelhost/daemon/platform/processes';
 
 /** A session of the broker. */
 export interface BoxSession {

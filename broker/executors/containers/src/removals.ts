@@ -3,7 +3,7 @@
  * a hung engine. Whatever remains when this process ends is found later by its labels.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Logger } from '@reelhost/daemon';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { type Engine, statusOf } from './engine/engine.js';
 
 const FIRST_PAUSE_MS = 250;

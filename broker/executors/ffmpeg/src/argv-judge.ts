@@ -9,9 +9,11 @@
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import type { Worker } from 'node:worker_threads';
-import { isInAnySleep, MAX_DISK_WAIT_MS } from '@reelhost/daemon/internal';
+import { isInAnySleep } from '@reelhost/daemon/platform/disk-sleep';
+import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import { builtFile } from '@reelhost/session-ops/built-file';
-import { ENGINE_PHRASES, keepSource, startKeptThread } from '@reelhost/session-ops/internal';
+import { ENGINE_PHRASES } from '@reelhost/session-ops/core/engine-phrases';
+import { keepSource, startKeptThread } from '@reelhost/session-ops/kept-code';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import type { ArgvAllowance, ArgvVerdict } from './core/argv/check.js';
 import type { LocalMode } from './core/argv/local-policy.js';

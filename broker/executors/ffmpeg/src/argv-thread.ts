@@ -1,6 +1,6 @@
 /** Runs the validator on the thread that argv-judge.ts starts, and answers one request at a time. */
 import { parentPort, workerData } from 'node:worker_threads';
-import { ownThreadId } from '@reelhost/daemon/internal';
+import { ownThreadId } from '@reelhost/daemon/platform/disk-sleep';
 import type { ArgvAnswer, ArgvOrder } from './argv-judge.js';
 import { checkArgv } from './core/argv/check.js';
 import { localFiles } from './local/local-files.js';

@@ -1,6 +1,6 @@
 /** Checks for `reelhost doctor` which GPU encoders work, and whether the sandbox is why the others fail. */
-import { type CheckResult, pass, skip, warn } from '@reelhost/daemon/host-check';
-import { passedVariables } from '@reelhost/daemon/internal';
+import { type CheckResult, pass, skip, warn } from '@reelhost/daemon/contracts/host-check';
+import { passedVariables } from '@reelhost/daemon/contracts/run-variables';
 import { GPU_KINDS, type GpuSettings, gpuKindOf } from './core/gpu.js';
 import { type CapabilityQuestion, trialEncoders, tryEncoder, unconfined } from './probe/capabilities.js';
 import { nodeAdvice } from './probe/gpu-advice.js';

@@ -2,8 +2,9 @@
  * Checks for `reelhost doctor` whether a container engine passes the executor's probe. The check runs only if the
  * configuration names this executor.
  */
-import { createLog } from '@reelhost/daemon';
-import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/host-check';
+
+import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/contracts/host-check';
+import { createLog } from '@reelhost/daemon/log/daemon-log';
 import { readOptions, SESSION_OPTIONS } from '@reelhost/session-ops/options';
 import type { Containment } from './box/box.js';
 import { Proof } from './box/proof.js';

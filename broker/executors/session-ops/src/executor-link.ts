@@ -4,10 +4,10 @@
  * succeeds.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Logger } from '@reelhost/daemon';
-import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/executor-fault';
-import { RETRY_FAULTS_VARIABLE, type RetriedFault } from '@reelhost/daemon/internal';
-import { onStopSignal } from '@reelhost/daemon/stop-signals';
+import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/contracts/executor-fault';
+import { RETRY_FAULTS_VARIABLE, type RetriedFault } from '@reelhost/daemon/contracts/fault-retry';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
+import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
 import type { Executor } from '@reelhost/sdk';
 
 /** The first delay between two attempts at the executor's setup (`open`). It doubles up to MAX_RETRY_MS. */

@@ -2,9 +2,9 @@
  * Runs the process of a built-in executor: handles usage errors, `--help` and `--check`, creates its log, and turns
  * faults into exit codes.
  */
-import { createLog, exitOnCrash, type Logger, type LogLevel } from '@reelhost/daemon';
-import { ExitCode } from '@reelhost/daemon/exit-codes';
-import { usageText } from '@reelhost/daemon/internal';
+import { createLog, exitOnCrash, type Logger, type LogLevel } from '@reelhost/daemon/log/daemon-log';
+import { ExitCode } from '@reelhost/daemon/process/exit-codes';
+import { usageText } from '@reelhost/daemon/process/usage-text';
 import { ExecutorUnusable } from './executor-unusable.js';
 import { keepBundle } from './kept-code.js';
 import { UsageError } from './options.js';

@@ -3,9 +3,9 @@
  * The same table generates `--help`.
  */
 
-import { LOG_LEVELS } from '@reelhost/daemon';
-import { readCaFile } from '@reelhost/daemon/extra-ca';
-import { parseStoreEntry } from '@reelhost/daemon/store-rule';
+import { LOG_LEVELS } from '@reelhost/daemon/log/daemon-log';
+import { readCaFile } from '@reelhost/daemon/net/extra-ca';
+import { parseStoreEntry } from '@reelhost/daemon/net/store-rule';
 import { Command, Option } from 'commander';
 
 /**

@@ -10,11 +10,12 @@
  * process. It is reported as a fault (see `ExecutorFault`), and the setup is retried.
  */
 
-import type { Logger } from '@reelhost/daemon';
-import type { ExecutorFault } from '@reelhost/daemon/executor-fault';
-import { removeTree } from '@reelhost/daemon/folder-tree';
-import { SourceCacheFolder, stateDirOf } from '@reelhost/daemon/internal';
-import { ownVersion } from '@reelhost/daemon/own-version';
+import type { ExecutorFault } from '@reelhost/daemon/contracts/executor-fault';
+import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
+import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { removeTree } from '@reelhost/daemon/fs/folder-tree';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
+import { ownVersion } from '@reelhost/daemon/process/own-version';
 import { createExecutor, type JsonObject, type TaskContext, type TaskDefinition } from '@reelhost/sdk';
 import { SourceCache } from './cache/source-cache.js';
 import { settledLine } from './core/settled-line.js';

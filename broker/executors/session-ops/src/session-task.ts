@@ -5,7 +5,9 @@
  */
 
 import { basename } from 'node:path';
-import { flushTree, fullDiskCode, listPins, releaseUnusedPins, watchChanges } from '@reelhost/daemon/internal';
+import { listPins, releaseUnusedPins } from '@reelhost/daemon/contracts/pins';
+import { flushTree, watchChanges } from '@reelhost/daemon/fs/program-output';
+import { fullDiskCode } from '@reelhost/protocol/internal';
 import { type JsonValue, readSessionOrder, TaskError } from '@reelhost/sdk';
 import { close, read, stat } from './ops/file-ops.js';
 import { abortReason, type OpRun, type OpTable, type Services } from './ops/op.js';

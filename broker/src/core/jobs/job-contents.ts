@@ -2,7 +2,7 @@
  * Extracts the few values that the broker needs from the arguments and results of jobs. One is the job's op, the string
  * `args.op`. An executor can declare which ops it serves, and which of them are safe to run again.
  */
-import { lastErrorLine } from '@reelhost/daemon/last-error-line';
+import { lastErrorLine } from '@reelhost/daemon/log/last-error-line';
 import { sameJson } from '@reelhost/protocol';
 import { memberTexts } from '@reelhost/protocol/internal';
 import type { Job, JsonText } from '../model/job.js';

@@ -5,7 +5,7 @@
  * dispatch. A placeholder keeps the executor's registration. A job that is placed on the placeholder triggers the
  * executor's start.
  */
-import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/executor-fault';
+import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/contracts/executor-fault';
 import { attributesShowFault } from '@reelhost/protocol/internal';
 import { Peer, PLAIN_DECLARATION, type Standby } from '../model/peer.js';
 import { after, type Core, log } from '../state.js';

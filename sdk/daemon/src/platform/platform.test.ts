@@ -4,15 +4,9 @@ import { once } from 'node:events';
 import { totalmem } from 'node:os';
 import { requires, Scope } from '@reelhost/fixtures/harness';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import {
-  flushFolder,
-  flushFolderSync,
-  hasProcessEnded,
-  hostMemoryBytes,
-  processMark,
-  processMemoryBytes,
-  processTable,
-} from './index.js';
+import { flushFolder, flushFolderSync } from './flush.js';
+import { hostMemoryBytes, processMemoryBytes } from './memory.js';
+import { hasProcessEnded, processMark, processTable } from './processes.js';
 
 const MIB = 1 << 20;
 const scope = new Scope();
@@ -59,8 +53,8 @@ it.each([
 it.runIf(requires('strace'))('new folders, the content and then the name of a file reach the disk', async () => {
   const dir = await scope.tempDir('flush');
   const script = `
-    import { takeStateFolder } from '@reelhost/daemon/private-folder';
-    import { writeWhole } from '@reelhost/daemon/whole-file';
+    import { takeStateFolder } from '@reelhost/daemon/fs/private-folder';
+    import { writeWhole } from '@reelhost/daemon/fs/whole-file';
     writeWhole(takeStateFolder(process.argv[1] + '/a/b') + '/file', 'text', { flush: true });`;
   const node = [process.execPath, '--input-type=module', '-e', script, dir];
   const { stderr } = spawnSync('strace', ['-qq', '-y', '-e', 'trace=fsync,/^rename', ...node], { encoding: 'utf8' });

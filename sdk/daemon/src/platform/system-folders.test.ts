@@ -33,7 +33,8 @@ it.runIf(requires('bubblewrap'))('finds nice and the tools of a script where Nix
     ...['nice', 'sleep'].flatMap((name) => ['--ro-bind', systemProgram(name) ?? '', `${profile}/${name}`]),
     ...['--ro-bind', process.execPath, process.execPath],
   ];
-  const script = `const { NICE, runScript } = await import('@reelhost/daemon/internal');
+  const script = `const { NICE } = await import('@reelhost/daemon/platform/nice');
+    const { runScript } = await import('@reelhost/daemon/platform/fixed-script');
     console.log(NICE, (await runScript('sleep 0', [])).exitCode);`;
   const argv = [...mounts, '--unsetenv', 'PATH', process.execPath, '--input-type=module', '-e', script];
   expect(execFileSync('bwrap', argv, { encoding: 'utf8' })).toBe(`${profile}/nice 0\n`);

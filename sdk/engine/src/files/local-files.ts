@@ -3,8 +3,8 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, mkdir, open, readdir, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
-import { replaceFile } from '@reelhost/daemon/internal/file-replacement';
-import { flushFolder } from '@reelhost/daemon/internal/flush';
+import { replaceFile } from '@reelhost/daemon/fs/file-replacement';
+import { flushFolder } from '@reelhost/daemon/platform/flush';
 import { fitStem } from '@reelhost/media/internal';
 
 const PARTIAL = /^(.*)\.[0-9a-f]{8}\.partial$/s;

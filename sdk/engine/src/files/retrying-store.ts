@@ -1,5 +1,5 @@
 /** Wraps a store that the caller has supplied, so that its calls are retried during an outage, as transfers are. */
-import { OutageBudget } from '@reelhost/daemon/internal/network-limits';
+import { OutageBudget } from '@reelhost/daemon/net/network-limits';
 import { sleep } from '../gateway/gateway-api.js';
 import type { FileStore } from './file-store.js';
 

@@ -1,5 +1,5 @@
 /** Sends the requests of one transfer, and decides whether and when to retry a failed one. */
-import { OutageBudget } from '@reelhost/daemon/internal/network-limits';
+import { OutageBudget } from '@reelhost/daemon/net/network-limits';
 import { explainStoreAnswer, isTransientStoreAnswer } from '@reelhost/media';
 import { isStoreAway, MAX_RETRY_AFTER_MS, parseRetryAfter } from '@reelhost/media/internal';
 import { StoreFailed } from '../errors.js';

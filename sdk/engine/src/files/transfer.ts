@@ -4,7 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { StallWatch } from '@reelhost/daemon/internal/network-limits';
+import { StallWatch } from '@reelhost/daemon/net/network-limits';
 import { answeredPart } from '@reelhost/media/internal';
 import { FileDiffers, StoreFailed } from '../errors.js';
 import { sleep, textOf, throwIfCancelled } from '../gateway/gateway-api.js';

@@ -1,9 +1,9 @@
 /** Sends the engine client's requests, using the environment's proxy and the CA of `withCa`. */
-import { send as sendAs } from '@reelhost/daemon/internal/http-client';
-import { KnownStores } from '@reelhost/daemon/internal/network-limits';
+import { send as sendAs } from '@reelhost/daemon/net/http-client';
+import { KnownStores } from '@reelhost/daemon/net/network-limits';
 import { USER_AGENT } from '../user-agent.js';
 
-export { withCa } from '@reelhost/daemon/internal/http-client';
+export { withCa } from '@reelhost/daemon/net/http-client';
 
 /**
  * The servers that have answered this process. A transfer treats a connection error at one of them as an outage. The

@@ -3,7 +3,7 @@
  * then waits a few seconds for the ack, closes with 1000 and exits with 0. Undelivered messages stay in the journal. A
  * second signal ends the job at once, and makes the exit code 75.
  */
-import { ExitCode } from '@reelhost/daemon/exit-codes';
+import { ExitCode } from '@reelhost/daemon/process/exit-codes';
 import { closeGracefully } from './connection.js';
 import { stop } from './job.js';
 import { isDelivering } from './outbox.js';

@@ -12,7 +12,7 @@
  *
  * A second signal ends all jobs at once, and makes the exit code 75.
  */
-import { ExitCode } from '@reelhost/daemon/exit-codes';
+import { ExitCode } from '@reelhost/daemon/process/exit-codes';
 import { backoffMs } from '../../../core/back-off.js';
 import { announceDrain, renewWhenDue } from './availability.js';
 import { closeGracefully } from './connection.js';

@@ -3,7 +3,7 @@
  * that its script ran as a background server runs again in the next attempt, but one that `timeout` stopped
  * counts as a failure, which is replayed if the script continued after it.
  */
-import { programName } from '@reelhost/daemon/processes';
+import { programName } from '@reelhost/daemon/platform/processes';
 
 const SHELL = /^(a|ba|da|k|mk|z)?sh\b/;
 

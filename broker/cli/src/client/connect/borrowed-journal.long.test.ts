@@ -1,8 +1,7 @@
 /** A broker that is started for one command leaves to the next host what depends on that host's limits. */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { processTable } from '@reelhost/daemon/platform';
-import { processMark } from '@reelhost/daemon/processes';
+import { processMark, processTable } from '@reelhost/daemon/platform/processes';
 import { until } from '@reelhost/fixtures/harness';
 import { afterEach, expect, it } from 'vitest';
 import { User } from '../../../tests/user.js';

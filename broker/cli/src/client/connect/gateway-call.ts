@@ -6,11 +6,11 @@ import { X509Certificate } from 'node:crypto';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest, type RequestOptions } from 'node:https';
 import { type DetailedPeerCertificate, TLSSocket } from 'node:tls';
-import { trusting } from '@reelhost/daemon/extra-ca';
-import { type CheckResult, fail } from '@reelhost/daemon/host-check';
-import { USER_AGENT } from '@reelhost/daemon/internal';
-import { DIAL_OPTIONS } from '@reelhost/daemon/internal/network-limits';
-import { proxyFor, verifiedAs } from '@reelhost/daemon/proxy-choice';
+import { type CheckResult, fail } from '@reelhost/daemon/contracts/host-check';
+import { trusting } from '@reelhost/daemon/net/extra-ca';
+import { DIAL_OPTIONS } from '@reelhost/daemon/net/network-limits';
+import { proxyFor, verifiedAs } from '@reelhost/daemon/net/proxy-choice';
+import { USER_AGENT } from '@reelhost/daemon/user-agent';
 import { HttpsProxyAgent } from 'https-proxy-agent';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 

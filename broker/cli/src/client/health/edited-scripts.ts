@@ -1,7 +1,7 @@
 /** Detects whether an executor's script has changed since `up` started the process. Nothing is restarted here. */
 
 import { readFile, stat } from 'node:fs/promises';
-import { answersSoon } from '@reelhost/daemon/internal';
+import { answersSoon } from '@reelhost/daemon/fs/disk-wait';
 import { shellWord } from '@reelhost/protocol/internal';
 import { digestOf } from '../../config/config-source.js';
 import type { UpPartStatus, UpStatus } from '../state-dir/status-file.js';

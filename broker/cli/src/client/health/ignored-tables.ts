@@ -3,7 +3,7 @@
  */
 
 import { statSync } from 'node:fs';
-import { readSettingsFile } from '@reelhost/daemon/internal';
+import { readSettingsFile } from '@reelhost/daemon/fs/settings-file';
 import type { UpConfig } from '../../config/config.js';
 import { LOCAL_HOST } from '../../config/local-host-config.js';
 import { hostPaths } from '../../config/paths.js';

@@ -6,11 +6,12 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { MAX_DISK_WAIT_MS, NO_JOB_MARKER } from '@reelhost/daemon/internal';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
-import { takeStateFolder } from '@reelhost/daemon/private-folder';
-import { processMark } from '@reelhost/daemon/processes';
-import { readGate } from '@reelhost/daemon/work-gate';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run';
+import { NO_JOB_MARKER } from '@reelhost/daemon/contracts/no-job-marker';
+import { readGate } from '@reelhost/daemon/contracts/work-gate';
+import { takeStateFolder } from '@reelhost/daemon/fs/private-folder';
+import { processMark } from '@reelhost/daemon/platform/processes';
+import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import type { BrokerClient, ClientOptions } from '@reelhost/sdk';
 import { COMMAND_FILE } from '../../command-file.js';
 import { LOCAL_HOST } from '../../config/local-host-config.js';

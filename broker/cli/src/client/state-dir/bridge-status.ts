@@ -9,9 +9,9 @@ import {
   type BridgeStatusFile,
   type ModelRelayView,
   readHostFile,
-} from '@reelhost/daemon/host-files';
-import { isEarlierBoot } from '@reelhost/daemon/internal';
-import { isProcessAlive } from '@reelhost/daemon/processes';
+} from '@reelhost/daemon/contracts/host-files';
+import { isEarlierBoot } from '@reelhost/daemon/platform/boot';
+import { isProcessAlive } from '@reelhost/daemon/platform/processes';
 import { isFields, listOf, numberOf, textOf } from '../../core/json-fields.js';
 
 export const GATEWAY_PAUSE = "paused by the gateway's operator: it sends no jobs, and local jobs still run";

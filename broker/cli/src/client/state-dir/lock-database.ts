@@ -1,6 +1,6 @@
 /** Loads SQLite for its file locks, which the kernel releases when their process ends, even in a crash. */
-import type { OpenLockDatabase } from '@reelhost/daemon/life-lock';
-import { NativeModuleError } from '@reelhost/daemon/native-module';
+import type { OpenLockDatabase } from '@reelhost/daemon/fs/life-lock';
+import { NativeModuleError } from '@reelhost/daemon/process/native-module';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 
 /** @throws CommandError badConfig if the native module cannot be loaded */

@@ -2,9 +2,9 @@
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { writeHostFile } from '@reelhost/daemon/host-files';
-import { processMark } from '@reelhost/daemon/processes';
-import { readGuest } from '@reelhost/daemon/work-gate';
+import { writeHostFile } from '@reelhost/daemon/contracts/host-files';
+import { readGuest } from '@reelhost/daemon/contracts/work-gate';
+import { processMark } from '@reelhost/daemon/platform/processes';
 import { requires, Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test } from 'vitest';
 import { readBridgeStatus } from './bridge-status.js';

@@ -4,9 +4,9 @@
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { HOST_FILES, readHostFile, writeHostFile } from '@reelhost/daemon/host-files';
-import { isEarlierBoot } from '@reelhost/daemon/internal';
-import { hasProcessEnded, processMark } from '@reelhost/daemon/processes';
+import { HOST_FILES, readHostFile, writeHostFile } from '@reelhost/daemon/contracts/host-files';
+import { isEarlierBoot } from '@reelhost/daemon/platform/boot';
+import { hasProcessEnded, processMark } from '@reelhost/daemon/platform/processes';
 import type { BencherConfig } from '../../config/bencher-table.js';
 import type { ConfigSource } from '../../config/config-source.js';
 import type { PartVariable, PartView } from '../../config/part.js';
@@ -39,7 +39,7 @@ export interface UpPartStatus {
   readonly since: number;
   /** Null while it has no process. */
   readonly pid: number | null;
-  /** A fingerprint that distinguishes the process from a later one with the same id. See @reelhost/daemon/processes. */
+  /** A fingerprint that distinguishes the process from a later one with the same id. See @reelhost/daemon/platform/processes. */
   readonly mark: string | null;
   readonly restarts: number;
   /**

@@ -1,5 +1,5 @@
 /** Shortens the warnings of any number of jobs to a few lines. It is pure. */
-import { WARNING_OPENINGS } from '@reelhost/daemon/internal';
+import { WARNING_OPENINGS } from '@reelhost/daemon/output/warnings';
 import { count } from '../../terminal/amounts.js';
 
 const MAX_SHOWN = 3;

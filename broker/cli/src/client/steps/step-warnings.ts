@@ -2,7 +2,10 @@
  * Collects the warnings about a job and its steps for the user who waits for the job. A step's own command prints its
  * warnings too, but the script may hide its standard error.
  */
-import { outputDirOf, readJobWarnings, stateDirOf } from '@reelhost/daemon/internal';
+
+import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { outputDirOf } from '@reelhost/daemon/output/pieces';
+import { readJobWarnings } from '@reelhost/daemon/output/warnings';
 import { MAX_WATCHED_JOBS } from '@reelhost/protocol';
 import type { JobView } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';

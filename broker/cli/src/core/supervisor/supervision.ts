@@ -9,7 +9,7 @@
  * A resident executor that keeps dying: failed → timeElapsed → needed → spawn → exited → failed …, until it connects.
  * At the end: stopRequested → stopping → exited → stopped.
  */
-import { ExitCode } from '@reelhost/daemon/exit-codes';
+import { ExitCode } from '@reelhost/daemon/process/exit-codes';
 
 /** When the supervisor restarts a component, and when it gives up. Durations are in milliseconds. */
 export interface RestartPolicy {

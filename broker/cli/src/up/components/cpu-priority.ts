@@ -3,8 +3,8 @@
 import type { ChildProcess } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
-import { NICE, niced } from '@reelhost/daemon/internal';
-import { NICENESS } from '@reelhost/daemon/platform';
+import { NICE, niced } from '@reelhost/daemon/platform/nice';
+import { NICENESS } from '@reelhost/daemon/platform/niceness';
 import type { PartPlan } from '../../config/part.js';
 import { missingProgram } from '../plan/part-check.js';
 

@@ -3,7 +3,8 @@
  * as sentences. Otherwise standard error receives the lines unchanged.
  */
 import type { Readable } from 'node:stream';
-import { createLog, stderrOutput } from '@reelhost/daemon';
+import { createLog } from '@reelhost/daemon/log/daemon-log';
+import { stderrOutput } from '@reelhost/daemon/log/log-output';
 import { HostLog, type UpLog } from '../../client/state-dir/host-log.js';
 import { eventLines, LEVELS, readLine } from '../../client/state-dir/log-line.js';
 import { SHARED_PART } from '../../config/part.js';

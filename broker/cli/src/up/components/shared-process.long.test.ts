@@ -1,7 +1,7 @@
 /** The one process that serves all tasks of a host. */
 import { readFileSync } from 'node:fs';
 import { getPriority } from 'node:os';
-import { isProcessAlive } from '@reelhost/daemon/processes';
+import { isProcessAlive } from '@reelhost/daemon/platform/processes';
 import { describe, expect } from 'vitest';
 import { eventually, test } from '../../../tests/owner.js';
 

@@ -7,8 +7,9 @@
  * a task with a higher priority.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { niced, SHARED_FLAG, type TaskNews, type TaskOrder } from '@reelhost/daemon/internal';
-import { NICENESS } from '@reelhost/daemon/platform';
+import { SHARED_FLAG, type TaskNews, type TaskOrder } from '@reelhost/daemon/contracts/task-process';
+import { niced } from '@reelhost/daemon/platform/nice';
+import { NICENESS } from '@reelhost/daemon/platform/niceness';
 import { COMMAND_FILE } from '../../command-file.js';
 import { PARENT_PIPE_VARIABLE } from '../../config/parent-pipe.js';
 import type { PartPlan } from '../../config/part.js';

@@ -1,5 +1,5 @@
 /** Carries out what the broker has decided about standby and about the holds of resident executors. */
-import { MIN_SANDBOX_VARIABLE } from '@reelhost/daemon/executor-fault';
+import { MIN_SANDBOX_VARIABLE } from '@reelhost/daemon/contracts/executor-fault';
 import { offersOf } from '../plan/executor-plan.js';
 import type { HostPlan } from '../plan/host-plan.js';
 import type { StandbyWatch } from './standby-watch.js';

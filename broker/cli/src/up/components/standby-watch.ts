@@ -3,9 +3,9 @@
  * has the whole state, so neither a lost update nor a restart of the broker leaves an executor stopped for good.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import { sandboxStrength } from '@reelhost/daemon/executor-fault';
-import { OFFERS_TASK, type Offer, offerStates } from '@reelhost/daemon/internal';
-import { type RuntimeView, SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
+import { sandboxStrength } from '@reelhost/daemon/contracts/executor-fault';
+import { type Offer, offerStates } from '@reelhost/daemon/contracts/offers';
+import { OFFERS_TASK, type RuntimeView, SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
 import type { BrokerClient, RuntimeInfo } from '@reelhost/sdk';
 import { connect, inspect } from '../../client/connect/connection.js';
 import { OFFER_PARTS, type PartView } from '../../config/part.js';

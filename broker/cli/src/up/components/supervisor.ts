@@ -7,7 +7,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
-import { RETRY_FAULTS_VARIABLE } from '@reelhost/daemon/internal';
+import { RETRY_FAULTS_VARIABLE } from '@reelhost/daemon/contracts/fault-retry';
 import type { PartPlan, PartView } from '../../config/part.js';
 import { isFolder } from '../../config/paths.js';
 import {

@@ -3,7 +3,7 @@
  * finishes its other jobs, and is replaced. One that exceeds its memory limit is killed at once, which the supervisor
  * treats as a crash.
  */
-import { describeExcess } from '@reelhost/daemon/internal';
+import { describeExcess } from '@reelhost/daemon/platform/memory-gauge';
 import { inspect } from '../../client/connect/connection.js';
 import { askBroker, readBrokerStatus } from '../../client/health/broker-status.js';
 import { awaitedJobs, jobName } from '../../client/host/patience.js';

@@ -5,8 +5,8 @@
  * exit code.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import { readClaims } from '@reelhost/daemon/internal';
-import { onStopSignal } from '@reelhost/daemon/stop-signals';
+import { readClaims } from '@reelhost/daemon/contracts/order-claims';
+import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
 import { readBrokerStatus } from '../../client/health/broker-status.js';
 import { awaitedJobs, mayEndWithScript, type Patience } from '../../client/host/patience.js';
 import { readRemoteJobs } from '../../client/state-dir/bridge-status.js';

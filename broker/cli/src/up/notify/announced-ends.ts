@@ -1,7 +1,7 @@
 /** Stores which ends of jobs have been announced, so that the next start announces the others, and none twice. */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { writeWhole } from '@reelhost/daemon/whole-file';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import { fieldsOf, isFields, listOf, numberOf } from '../../core/json-fields.js';
 import { END_STATES, type WantedSince } from '../../core/notices.js';
 

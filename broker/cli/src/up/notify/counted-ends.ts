@@ -4,7 +4,7 @@
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { writeWhole } from '@reelhost/daemon/whole-file';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import { fieldsOf, numberOf } from '../../core/json-fields.js';
 import { countsOf, type EndTally } from '../../core/notices.js';
 

@@ -4,7 +4,7 @@
  *
  * Order of events: stop an earlier container → the client runs → it exits → stop its container → the exit is reported.
  */
-import { type ContainerRun, containerRunOf, stopContainer } from '@reelhost/daemon/internal';
+import { type ContainerRun, containerRunOf, stopContainer } from '@reelhost/daemon/process/container-run';
 import type { UpLog } from '../../client/state-dir/host-log.js';
 import type { PartPlan } from '../../config/part.js';
 import { MARK_VARIABLE } from './resident-process.js';

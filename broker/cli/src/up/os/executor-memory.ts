@@ -1,6 +1,9 @@
 /** Measures the memory of an executor's process and its programs, in the same way as for a command task's job. */
-import { MemoryGauge, processesWithVariable, walkProcessTree } from '@reelhost/daemon/internal';
-import { processTable } from '@reelhost/daemon/platform';
+
+import { processesWithVariable } from '@reelhost/daemon/platform/environments';
+import { MemoryGauge } from '@reelhost/daemon/platform/memory-gauge';
+import { walkProcessTree } from '@reelhost/daemon/platform/process-walk';
+import { processTable } from '@reelhost/daemon/platform/processes';
 import { endGroup } from './signals.js';
 
 /**

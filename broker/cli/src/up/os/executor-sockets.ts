@@ -5,7 +5,7 @@
  */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 import { readBrokerStatus } from '../../client/health/broker-status.js';
 import { isConnected, LOADS_WITHIN_MS } from '../../client/health/part-troubles.js';
 import type { UpLog } from '../../client/state-dir/host-log.js';

@@ -5,7 +5,7 @@
 import { spawnSync } from 'node:child_process';
 import { closeSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
-import { systemProgram } from '@reelhost/daemon/internal';
+import { systemProgram } from '@reelhost/daemon/platform/system-folders';
 import { cpuMask, readLimits } from '../../client/caller/inherited-limits.js';
 
 const O_CLOEXEC = 0o2000000;

@@ -5,7 +5,7 @@
  */
 import { existsSync, mkdtempSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { claimPrivateFolder, hasSpace, lastingSocketFolder } from '@reelhost/daemon/internal';
+import { claimPrivateFolder, hasSpace, lastingSocketFolder } from '@reelhost/daemon/fs/temporary-folder';
 import { ownUser } from '@reelhost/protocol';
 import type { UpConfig } from '../../config/config.js';
 import { digestOf } from '../../config/config-source.js';

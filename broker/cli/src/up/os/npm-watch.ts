@@ -2,7 +2,7 @@
  * Detects the end of the npm process above an `up` that npx has started. `up` must then stop by itself, because npm
  * passes no signal on to the programs that it runs.
  */
-import { hasProcessEnded, type ProcessIdentity, readProcess } from '@reelhost/daemon/processes';
+import { hasProcessEnded, type ProcessIdentity, readProcess } from '@reelhost/daemon/platform/processes';
 
 const POLL_MS = 2_000;
 

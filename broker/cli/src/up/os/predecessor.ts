@@ -7,9 +7,9 @@
 
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { HOST_FILES } from '@reelhost/daemon/host-files';
-import { LifeLock, LockedError } from '@reelhost/daemon/life-lock';
-import { processMark } from '@reelhost/daemon/processes';
+import { HOST_FILES } from '@reelhost/daemon/contracts/host-files';
+import { LifeLock, LockedError } from '@reelhost/daemon/fs/life-lock';
+import { processMark } from '@reelhost/daemon/platform/processes';
 import { askToStop } from '../../client/host/requests.js';
 import type { UpLog } from '../../client/state-dir/host-log.js';
 import { loadSqlite } from '../../client/state-dir/lock-database.js';

@@ -4,18 +4,13 @@
  * of environment variables, and those that its configuration block names.
  */
 import { dirname, join } from 'node:path';
-import { placeholdersOf } from '@reelhost/daemon/command-task';
-import {
-  COMMAND_TASKS,
-  FLEET_FLAGS,
-  hasOrdersFolder,
-  type Offer,
-  RETRY_FAULTS_VARIABLE,
-  SECRET_FILES_VARIABLE,
-  socketBeside,
-  TOKEN_FILE_VARIABLE,
-} from '@reelhost/daemon/internal';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/local-run';
+import { COMMAND_TASKS, hasOrdersFolder } from '@reelhost/daemon/contracts/command-order';
+import { placeholdersOf } from '@reelhost/daemon/contracts/command-task';
+import { RETRY_FAULTS_VARIABLE } from '@reelhost/daemon/contracts/fault-retry';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run';
+import { socketBeside } from '@reelhost/daemon/contracts/login-socket';
+import { FLEET_FLAGS, type Offer, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/contracts/offers';
+import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/contracts/task-sandbox';
 import { MAX_SOCKET_PATH_BYTES } from '@reelhost/protocol';
 import { COMMAND_FILE } from '../../command-file.js';
 import { bencherExecutor } from '../../config/bencher-table.js';

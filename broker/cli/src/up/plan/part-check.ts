@@ -2,7 +2,7 @@
  * Checks whether each component could start, without starting it. Our programs check their own flags and files
  * (`--check`), so the CLI needs no copy of their rules.
  */
-import { programProblem } from '@reelhost/daemon/internal';
+import { programProblem } from '@reelhost/daemon/platform/programs';
 import type { PartPlan } from '../../config/part.js';
 import { fieldsOf, textOf } from '../../core/json-fields.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';

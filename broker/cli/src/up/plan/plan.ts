@@ -4,8 +4,9 @@
  */
 import { hostname } from 'node:os';
 import { basename, join } from 'node:path';
-import { HOST_FILES } from '@reelhost/daemon/host-files';
-import { LOGIN_SOCKET_VARIABLE, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
+import { HOST_FILES } from '@reelhost/daemon/contracts/host-files';
+import { LOGIN_SOCKET_VARIABLE } from '@reelhost/daemon/contracts/login-socket';
+import { TOKEN_FILE_VARIABLE } from '@reelhost/daemon/contracts/offers';
 import { COMMAND_FILE } from '../../command-file.js';
 import { bencherBridgeFlags } from '../../config/bencher-table.js';
 import type { UpConfig } from '../../config/config.js';

@@ -4,7 +4,7 @@
  * because they may name files that the executor writes. This module reads no files.
  */
 import { basename, delimiter, resolve } from 'node:path';
-import { isContainerClient } from '@reelhost/daemon/internal';
+import { isContainerClient } from '@reelhost/daemon/process/container-run';
 import type { PartPlan } from '../../config/part.js';
 import { SHELL } from '../../config/shell-scripts.js';
 

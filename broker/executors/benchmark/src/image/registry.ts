@@ -5,9 +5,9 @@
 
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
-import type { BenchmarkImage } from '@reelhost/daemon/benchmark';
-import { shellWord } from '@reelhost/daemon/internal';
-import { parseStoreEntry } from '@reelhost/daemon/store-rule';
+import type { BenchmarkImage } from '@reelhost/daemon/contracts/benchmark';
+import { parseStoreEntry } from '@reelhost/daemon/net/store-rule';
+import { shellWord } from '@reelhost/protocol/internal';
 import { TaskError } from '@reelhost/sdk';
 import { asTransferError } from '@reelhost/session-ops/transfer/transfer-error';
 import { createTransport, type Transport } from '@reelhost/session-ops/transfer/transport';

@@ -7,7 +7,7 @@ import { hash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
 import { constants, lstat, open, readdir, readFile, realpath } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { isBackup, nameBeforeBackup } from '@reelhost/daemon/internal';
+import { isBackup, nameBeforeBackup } from '@reelhost/daemon/fs/backups';
 import { outFolderOf, outNameOf } from './out-name.js';
 
 export const OUTPUT_RECORD = '.reelhost-outputs';

@@ -2,7 +2,7 @@
  * Decides what happens to an existing file at the path of an output. The functions are pure. See "Existing files" in
  * docs/reference/task-sandbox.md.
  */
-import { isBackup } from '@reelhost/daemon/internal';
+import { isBackup } from '@reelhost/daemon/fs/backups';
 
 export interface ExistingFile {
   /** The file's path, with the links in its folder's path resolved. */

@@ -3,7 +3,7 @@
 import type { Stats } from 'node:fs';
 import { realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { throwIfDiskError } from '@reelhost/daemon/internal';
+import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 
 /**
  * What identifies a job's inputs: either the path of its single input file (empty if it has none), or the set of files

@@ -4,7 +4,7 @@
  */
 import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { writeWhole } from '@reelhost/daemon/whole-file';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 
 /** The history's capacity. The path that has been unused for longest is forgotten first. */
 const MAX_PATHS = 256;

@@ -3,8 +3,9 @@
  * docs/reference/task-sandbox.md.
  */
 import { dirname } from 'node:path';
-import { placeholdersOf } from '@reelhost/daemon/command-task';
-import { isWithin, runScript, type TaskSandbox } from '@reelhost/daemon/internal';
+import { placeholdersOf } from '@reelhost/daemon/contracts/command-task';
+import { isWithin, type TaskSandbox } from '@reelhost/daemon/contracts/task-sandbox';
+import { runScript } from '@reelhost/daemon/platform/fixed-script';
 import { TaskError } from '@reelhost/sdk';
 import { outNameOf } from './out-name.js';
 import { type InputPaths, inputPathsOf, pathOf } from './path-arguments.js';

@@ -6,7 +6,10 @@
 import type { Stats } from 'node:fs';
 import { chmod, lchown, lstat, readdir } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import { haveSameBytes, keepBackups, replaceFile, throwIfDiskError } from '@reelhost/daemon/internal';
+import { keepBackups } from '@reelhost/daemon/fs/backups';
+import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
+import { replaceFile } from '@reelhost/daemon/fs/file-replacement';
+import { haveSameBytes } from '@reelhost/daemon/fs/same-bytes';
 import { TaskError } from '@reelhost/sdk';
 import { decideReplacement, type ExistingFile, narrowedMode, type ReplaceRules, stemOf } from './existing-file.js';
 import type { InputSet } from './input-guard.js';

@@ -3,8 +3,9 @@
  * `out`. It also decides whether a job warns or fails when its program has written something else.
  */
 import { isUtf8 } from 'node:buffer';
-import { type TreeEntry, walkTree } from '@reelhost/daemon/folder-tree';
-import { MAX_DEPTH, WARNING_OPENINGS } from '@reelhost/daemon/internal';
+import { MAX_DEPTH } from '@reelhost/daemon/contracts/pins';
+import { type TreeEntry, walkTree } from '@reelhost/daemon/fs/folder-tree';
+import { WARNING_OPENINGS } from '@reelhost/daemon/output/warnings';
 import { TaskError } from '@reelhost/sdk';
 import { extensionOf } from './out-name.js';
 

@@ -1,7 +1,8 @@
 /** Finds what a program has added or changed among the copies of its inputs. It follows no link. */
 import type { Stats } from 'node:fs';
 import { dirname } from 'node:path';
-import { MAX_DEPTH, walkOwnTree } from '@reelhost/daemon/internal';
+import { MAX_DEPTH } from '@reelhost/daemon/contracts/pins';
+import { walkOwnTree } from '@reelhost/daemon/fs/tree-walk';
 
 /** The fingerprint of each entry, by its path relative to the folder. */
 export type InputFingerprints = ReadonlyMap<string, string>;

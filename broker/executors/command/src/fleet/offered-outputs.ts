@@ -4,8 +4,13 @@
  */
 import { open, readdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { removeTree } from '@reelhost/daemon/folder-tree';
-import { flushTree, MAX_DEPTH, outputDirOf, readJobWarnings, readOutput, stateDirOf } from '@reelhost/daemon/internal';
+import { MAX_DEPTH } from '@reelhost/daemon/contracts/pins';
+import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { removeTree } from '@reelhost/daemon/fs/folder-tree';
+import { flushTree } from '@reelhost/daemon/fs/program-output';
+import { outputDirOf } from '@reelhost/daemon/output/pieces';
+import { readOutput } from '@reelhost/daemon/output/reader';
+import { readJobWarnings } from '@reelhost/daemon/output/warnings';
 import { type JobOutcome, redactLine, type TaskContext } from '@reelhost/sdk';
 import { alignStart, TailBuffer } from '@reelhost/session-ops/core/output-tail';
 import { copyFolderIn } from '../files/copy-folder.js';

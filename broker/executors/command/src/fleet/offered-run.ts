@@ -4,8 +4,9 @@
  * crash.
  */
 import { join } from 'node:path';
-import { fullDiskCode, type Offer, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import type { Offer } from '@reelhost/daemon/contracts/offers';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { fullDiskCode, TASK_OP_PREFIX } from '@reelhost/protocol/internal';
 import { type BrokerClient, type JsonObject, readSessionOrder, type TaskContext, TaskError } from '@reelhost/sdk';
 import { parseArgs } from '@reelhost/session-ops/ops/op';
 import { SESSION_OPTIONS } from '@reelhost/session-ops/options';

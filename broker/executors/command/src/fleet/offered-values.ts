@@ -5,7 +5,7 @@ import {
   type OfferedRange,
   type OfferedText,
   type OfferedValue,
-} from '@reelhost/daemon/internal';
+} from '@reelhost/daemon/contracts/offers';
 import { TaskError } from '@reelhost/sdk';
 import { matcherOf } from './text-pattern.js';
 

@@ -1,6 +1,7 @@
 /** Turns a failure on the way to or from a runner into the error of the sender's job, with advice for its owner. */
-import { fileErrorMessage, fullDiskCode } from '@reelhost/daemon/internal';
+
 import { EngineError, OpFailed, Refused } from '@reelhost/engine';
+import { fileErrorMessage, fullDiskCode } from '@reelhost/protocol/internal';
 import { TaskError } from '@reelhost/sdk';
 
 /** The message with which a host before 0.7.0 rejects an op without `file`, before it runs anything. */

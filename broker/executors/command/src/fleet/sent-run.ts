@@ -4,8 +4,9 @@
  * again.
  */
 
-import { fileErrorMessage, fullDiskCode, type GatewayContact, TASK_OP_PREFIX } from '@reelhost/daemon/internal';
+import type { GatewayContact } from '@reelhost/daemon/contracts/gateway-contact';
 import type { Engine } from '@reelhost/engine';
+import { fileErrorMessage, fullDiskCode, TASK_OP_PREFIX } from '@reelhost/protocol/internal';
 import { type JsonObject, type RawJson, raw, type TaskContext, TaskError } from '@reelhost/sdk';
 import { Delivery } from '../files/delivery.js';
 import { slashAdvice } from '../files/job-files.js';

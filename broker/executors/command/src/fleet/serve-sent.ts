@@ -1,13 +1,14 @@
 /** Serves a `[[task]]` with `gateway`: each of its jobs runs on a host that offers the task. */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import type { Logger } from '@reelhost/daemon';
-import { DEFAULT_INPUT_LIMITS, readFailureOf, readSettingsFile, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/internal';
-import { withCaFile } from '@reelhost/daemon/internal/http-client';
-import { ownVersion } from '@reelhost/daemon/own-version';
+import { DEFAULT_INPUT_LIMITS, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/contracts/offers';
+import { readFailureOf, readSettingsFile } from '@reelhost/daemon/fs/settings-file';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
+import { withCaFile } from '@reelhost/daemon/net/http-client';
+import { ownVersion } from '@reelhost/daemon/process/own-version';
 import { Engine } from '@reelhost/engine';
 import { CONTACT } from '@reelhost/engine/internal';
 import { createExecutor, type JsonObject, type TaskDefinition, TaskError } from '@reelhost/sdk';
-import { runExecutor } from '@reelhost/session-ops/internal';
+import { runExecutor } from '@reelhost/session-ops/executor-shell';
 import {
   anyText,
   describeOptions,

@@ -1,4 +1,4 @@
-import { awakeClock } from '@reelhost/daemon/internal';
+import { awakeClock } from '@reelhost/protocol/internal';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { awaitStep } from './step-watch.js';
 

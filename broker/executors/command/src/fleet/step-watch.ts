@@ -3,7 +3,7 @@
  * limit, is interrupted, or waits too long.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import { awakeClock } from '@reelhost/daemon/internal';
+import { awakeClock } from '@reelhost/protocol/internal';
 import { type BrokerClient, type JobHandle, type JobOutcome, type TaskContext, TaskError } from '@reelhost/sdk';
 import { checkRunning, type SessionBounds, WATCH_MS } from '@reelhost/session-ops/session/disk-usage';
 import type { Block } from './blocked-tasks.js';

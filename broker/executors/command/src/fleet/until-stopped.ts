@@ -1,5 +1,5 @@
-import type { Logger } from '@reelhost/daemon';
-import { onStopSignal } from '@reelhost/daemon/stop-signals';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
+import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
 import type { Executor } from '@reelhost/sdk';
 
 /** Runs an executor until a stop signal. A second signal ends the grace period of running jobs. */

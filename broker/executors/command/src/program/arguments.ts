@@ -3,7 +3,12 @@
  * as a shell would expand it. Only a list of input paths can increase the number of arguments.
  */
 import { isAbsolute } from 'node:path';
-import { type Placeholder, parseArgument, parseVariable, placeholdersOf } from '@reelhost/daemon/command-task';
+import {
+  type Placeholder,
+  parseArgument,
+  parseVariable,
+  placeholdersOf,
+} from '@reelhost/daemon/contracts/command-task';
 import { nearest } from '@reelhost/daemon/nearest';
 import { TaskError } from '@reelhost/sdk';
 

@@ -4,7 +4,10 @@
  * the broker is disconnected.
  */
 import { isUtf8 } from 'node:buffer';
-import { isCommandTask, type OutputStream, OutputWriter, outputDirOf, stateDirOf } from '@reelhost/daemon/internal';
+import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
+import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { type OutputStream, outputDirOf } from '@reelhost/daemon/output/pieces';
+import { OutputWriter } from '@reelhost/daemon/output/writer';
 import { type JobLog, type JsonObject, redactLine, type TaskContext } from '@reelhost/sdk';
 import { alignEnd, alignStart, HeadBuffer, TailBuffer } from '@reelhost/session-ops/core/output-tail';
 import { StderrLog } from './stderr-log.js';

@@ -3,13 +3,14 @@
  * Order of events: stop an earlier attempt's container → the `docker` or `podman` client runs → the host ends the
  * client → stop the job's container.
  */
+
+import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
 import {
   type ContainerRun,
   containerRunOf,
   startStopTimeout,
-  stateDirOf,
   stopContainer,
-} from '@reelhost/daemon/internal';
+} from '@reelhost/daemon/process/container-run';
 import type { TaskContext } from '@reelhost/sdk';
 import type { ChildOutcome } from '@reelhost/session-ops/process/child';
 import type { Launch } from './launch.js';

@@ -1,7 +1,7 @@
 /**
  * Derives the limits of a job's whole process tree from `max_memory_gib` and `max_processes`, and builds their errors.
  */
-import { describeExcess } from '@reelhost/daemon/internal';
+import { describeExcess } from '@reelhost/daemon/platform/memory-gauge';
 import { TaskError } from '@reelhost/sdk';
 import { type ProgramLimits, type ResourceBreach, resourceBounds } from '@reelhost/session-ops/process/resource-watch';
 

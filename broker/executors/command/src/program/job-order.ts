@@ -10,8 +10,8 @@ import {
   orderFile,
   readOrderedCommand,
   readOrderedEnvironment,
-  stateDirOf,
-} from '@reelhost/daemon/internal';
+} from '@reelhost/daemon/contracts/command-order';
+import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 
 export interface JobOrder extends OrderedEnvironment {

@@ -1,13 +1,13 @@
 /** Resolves the placeholders `{uses.…}` and `{after.…}`, and builds the environment variables that carry them. */
-import { jobPlaceholdersOf } from '@reelhost/daemon/command-task';
+import { jobPlaceholdersOf } from '@reelhost/daemon/contracts/command-task';
 import {
   type AfterPlaceholder,
   demandsOf,
   dependencyCountFault,
   type JobDemands,
   readJobPlaceholder,
-  shellWord,
-} from '@reelhost/daemon/internal';
+} from '@reelhost/daemon/contracts/job-placeholders';
+import { shellWord } from '@reelhost/protocol/internal';
 import { type Dependency, type TaskContext, TaskError } from '@reelhost/sdk';
 import { fillVariable, type Values } from './arguments.js';
 import { dependencyBytes, dependencyText } from './dependency-values.js';

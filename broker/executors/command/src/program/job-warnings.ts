@@ -1,4 +1,6 @@
-import { outputDirOf, stateDirOf, writeJobWarnings } from '@reelhost/daemon/internal';
+import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { outputDirOf } from '@reelhost/daemon/output/pieces';
+import { writeJobWarnings } from '@reelhost/daemon/output/warnings';
 import { redactLine, type TaskContext } from '@reelhost/sdk';
 
 /**

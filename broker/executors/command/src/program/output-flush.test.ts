@@ -1,4 +1,4 @@
-import { runScript } from '@reelhost/daemon/internal';
+import { runScript } from '@reelhost/daemon/platform/fixed-script';
 import { expect, it } from 'vitest';
 import { flushRun } from './output-flush.js';
 

@@ -1,8 +1,10 @@
 /** Puts a program's files on the disk before its job succeeds, so that a dependent job finds them after a power cut. */
-import { fileErrorMessage, flushFileSystems, type IsChanged, ignoreNotFlushable } from '@reelhost/daemon/internal';
-import { flushFile } from '@reelhost/daemon/platform';
+
+import { flushFileSystems, type IsChanged } from '@reelhost/daemon/fs/program-output';
+import { flushFile, ignoreNotFlushable } from '@reelhost/daemon/platform/flush';
+import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
-import type { ScriptPool } from '@reelhost/session-ops/internal';
+import type { ScriptPool } from '@reelhost/session-ops/process/script-pool';
 
 /** A run that has ended with exit code 0. */
 export interface FinishedRun {

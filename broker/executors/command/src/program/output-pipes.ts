@@ -12,7 +12,7 @@ import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { systemPath } from '@reelhost/daemon/internal';
+import { systemPath } from '@reelhost/daemon/platform/system-folders';
 import { socketPair } from './socket-pair.js';
 
 /**

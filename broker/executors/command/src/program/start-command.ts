@@ -3,7 +3,9 @@
  * working directory and loads the program. Node itself would block during those two steps, so a hung mount would stall
  * all tasks of this process.
  */
-import { NICE, niced, runScript } from '@reelhost/daemon/internal';
+
+import { runScript } from '@reelhost/daemon/platform/fixed-script';
+import { NICE, niced } from '@reelhost/daemon/platform/nice';
 import type { Priority } from '@reelhost/session-ops/process/kernel-limits';
 import type { Launch } from './launch.js';
 

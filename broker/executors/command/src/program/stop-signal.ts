@@ -3,7 +3,7 @@
  * save its work. The job's other processes get none, because the program may need those processes while it saves, as a
  * trainer needs its data loaders.
  */
-import { hasProcessEnded, processMark } from '@reelhost/daemon/platform';
+import { hasProcessEnded, processMark } from '@reelhost/daemon/platform/processes';
 import { kill } from '@reelhost/session-ops/process/marker';
 import type { ProcessTree } from '@reelhost/session-ops/process/process-tree';
 

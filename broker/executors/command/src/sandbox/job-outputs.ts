@@ -3,7 +3,9 @@
  * success → `discard`.
  */
 import { relative } from 'node:path';
-import { fileErrorMessage, flushTree, MAX_DEPTH } from '@reelhost/daemon/internal';
+import { MAX_DEPTH } from '@reelhost/daemon/contracts/pins';
+import { flushTree } from '@reelhost/daemon/fs/program-output';
+import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { Delivery } from '../files/delivery.js';
 import { type JobOut, OUT_FOLDER } from '../files/job-files.js';

@@ -4,11 +4,14 @@
  * Order of events: `build` finds bubblewrap and the paths to mount → `wrap` gives the command line → the program runs →
  * after a success, `deliver` moves its outputs from the staging folder to the output folder → `close`, in every case.
  */
-import { diskErrorCode, fileErrorMessage, fullDiskCode, type runScript } from '@reelhost/daemon/internal';
+import { diskErrorCode } from '@reelhost/daemon/fs/disk-errors';
+import type { runScript } from '@reelhost/daemon/platform/fixed-script';
+import { fileErrorMessage, fullDiskCode } from '@reelhost/protocol/internal';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
-import { confined, memoryFolder, SANDBOX_FDS } from '@reelhost/session-ops/internal';
 import type { ChildRequest } from '@reelhost/session-ops/process/child';
 import type { ProgramLimits } from '@reelhost/session-ops/process/resource-watch';
+import { confined, memoryFolder } from '@reelhost/session-ops/sandbox/bubblewrap';
+import { SANDBOX_FDS } from '@reelhost/session-ops/sandbox/sandbox-link';
 import { Delivery } from '../files/delivery.js';
 import { originalsOf } from '../files/job-files.js';
 import { isFromWatch } from '../files/job-origin.js';

@@ -4,9 +4,10 @@
  * to those folders, so each file is opened first, and bubblewrap mounts the open file.
  */
 import { access, constants, type FileHandle, open, readlink } from 'node:fs/promises';
-import { isWithin, throwIfDiskError } from '@reelhost/daemon/internal';
+import { isWithin } from '@reelhost/daemon/contracts/task-sandbox';
+import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { TaskError } from '@reelhost/sdk';
-import { SANDBOX_FDS } from '@reelhost/session-ops/internal';
+import { SANDBOX_FDS } from '@reelhost/session-ops/sandbox/sandbox-link';
 import { outFolderOf } from '../files/out-name.js';
 import type { Places } from '../files/output-moves.js';
 import type { Layout, MountKind } from './layout.js';

@@ -1,13 +1,9 @@
 /** Finds bubblewrap, which is the only sandbox mechanism for tasks. A sandboxed task never runs without it. */
 import { execFile } from 'node:child_process';
 import { TaskError } from '@reelhost/sdk';
-import {
-  type BubblewrapOptions,
-  bubblewrapOptions,
-  SLOW_PROBE_TIMEOUT_MS,
-  sandboxAdvice,
-  sandboxProgram,
-} from '@reelhost/session-ops/internal';
+import { sandboxAdvice } from '@reelhost/session-ops/sandbox/advice';
+import { type BubblewrapOptions, bubblewrapOptions, sandboxProgram } from '@reelhost/session-ops/sandbox/bubblewrap';
+import { SLOW_PROBE_TIMEOUT_MS } from '@reelhost/session-ops/sandbox/probe-limit';
 
 export interface Mechanism {
   readonly bwrap: string;

@@ -11,7 +11,7 @@
 import type { Stats } from 'node:fs';
 import { chmod, constants, copyFile, lstat, mkdir, readdir, readlink, statfs, utimes } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import { removeTree } from '@reelhost/daemon/folder-tree';
+import { removeTree } from '@reelhost/daemon/fs/folder-tree';
 import { COMPANION_SUFFIXES } from '../files/existing-file.js';
 import { openExactly, pathOf, type StandIn } from './job-view.js';
 import type { Layout } from './layout.js';

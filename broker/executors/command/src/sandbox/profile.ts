@@ -6,16 +6,11 @@
  * program exits. Its filter lets a program send signals, change file modes and open sockets, because the sandbox's
  * namespaces confine the effects.
  */
-import {
-  BPF,
-  type BubblewrapOptions,
-  callFilter,
-  type Instruction,
-  type RefusedCall,
-  refusals,
-  STORES,
-  SYSTEM_DATA,
-} from '@reelhost/session-ops/internal';
+
+import type { BubblewrapOptions } from '@reelhost/session-ops/sandbox/bubblewrap';
+import { BPF, callFilter, type Instruction, refusals } from '@reelhost/session-ops/sandbox/call-filter';
+import type { RefusedCall } from '@reelhost/session-ops/sandbox/call-numbers';
+import { STORES, SYSTEM_DATA } from '@reelhost/session-ops/sandbox/system-paths';
 
 /**
  * The system paths that the sandbox shows, if they exist. Java and Chromium need all of `/etc`, and ImageMagick keeps

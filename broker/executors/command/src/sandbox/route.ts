@@ -5,7 +5,8 @@
 import type { Stats } from 'node:fs';
 import { lstat, readlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { isKernelPath, isWithin, throwIfDiskError } from '@reelhost/daemon/internal';
+import { isKernelPath, isWithin } from '@reelhost/daemon/contracts/task-sandbox';
+import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 
 /** The maximum number of links in one path, as in Linux. */
 const MAX_LINKS = 40;

@@ -7,9 +7,9 @@
  */
 import { closeSync, constants, openSync, readdirSync, statfsSync } from 'node:fs';
 import type { Duplex } from 'node:stream';
-import { processMark } from '@reelhost/daemon/platform';
-import { SANDBOX_FDS } from '@reelhost/session-ops/internal';
+import { processMark } from '@reelhost/daemon/platform/processes';
 import type { ProcessTree } from '@reelhost/session-ops/process/process-tree';
+import { SANDBOX_FDS } from '@reelhost/session-ops/sandbox/sandbox-link';
 
 const { info: INFO, channel: CHANNEL } = SANDBOX_FDS;
 

@@ -3,8 +3,9 @@
  * sandbox's processes are gone, so that no folder can turn into a link meanwhile.
  */
 import { chmod, rmdir, unlink } from 'node:fs/promises';
-import { removeTree, type TreeEntry, walkTree } from '@reelhost/daemon/folder-tree';
-import { MAX_DEPTH, throwIfDiskError } from '@reelhost/daemon/internal';
+import { MAX_DEPTH } from '@reelhost/daemon/contracts/pins';
+import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
+import { removeTree, type TreeEntry, walkTree } from '@reelhost/daemon/fs/folder-tree';
 import { TaskError } from '@reelhost/sdk';
 import { sortOutputs } from '../files/output-rule.js';
 

@@ -4,15 +4,9 @@
  * change. A job's values do not affect it.
  */
 import { dirname, isAbsolute } from 'node:path';
-import { parseArgument } from '@reelhost/daemon/command-task';
-import {
-  claimPrivateFolder,
-  grantProblem,
-  type HostPlaces,
-  lastingSocketFolder,
-  scratchFolder,
-  type TaskSandbox,
-} from '@reelhost/daemon/internal';
+import { parseArgument } from '@reelhost/daemon/contracts/command-task';
+import { grantProblem, type HostPlaces, type TaskSandbox } from '@reelhost/daemon/contracts/task-sandbox';
+import { claimPrivateFolder, lastingSocketFolder, scratchFolder } from '@reelhost/daemon/fs/temporary-folder';
 import type { CommandTemplate } from '../program/launch.js';
 import { installationOf } from './installation.js';
 import { Layout } from './layout.js';

@@ -4,7 +4,7 @@
  */
 import { execFile } from 'node:child_process';
 import { readFile, realpath } from 'node:fs/promises';
-import { systemProgram } from '@reelhost/daemon/internal';
+import { systemProgram } from '@reelhost/daemon/platform/system-folders';
 
 const LOOKUP_WITHIN_MS = 10_000;
 

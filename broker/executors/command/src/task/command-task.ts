@@ -1,8 +1,9 @@
 /** Runs a program as a task. A job ends only when the program and everything that it started are gone. */
 
 import { basename } from 'node:path';
-import { jobPlaceholdersOf, placeholdersOf } from '@reelhost/daemon/command-task';
-import { demandsOf, watchChanges } from '@reelhost/daemon/internal';
+import { jobPlaceholdersOf, placeholdersOf } from '@reelhost/daemon/contracts/command-task';
+import { demandsOf } from '@reelhost/daemon/contracts/job-placeholders';
+import { watchChanges } from '@reelhost/daemon/fs/program-output';
 import {
   type JsonObject,
   type ProgressReport,
@@ -12,8 +13,8 @@ import {
   TaskError,
 } from '@reelhost/sdk';
 import { interruptIfStopping } from '@reelhost/sdk/internal';
-import { ScriptPool } from '@reelhost/session-ops/internal';
 import type { ProgramLimits } from '@reelhost/session-ops/process/resource-watch';
+import { ScriptPool } from '@reelhost/session-ops/process/script-pool';
 import { slashAdvice } from '../files/job-files.js';
 import { outNameOf } from '../files/out-name.js';
 import { Capture } from '../program/capture.js';

@@ -1,16 +1,11 @@
 /** Reads the command line of the command executor. `reelhost up` builds it from a `[[task]]` block. */
 import { homedir } from 'node:os';
 import { isAbsolute, resolve } from 'node:path';
-import { commandTaskProblem, placeholdersOf } from '@reelhost/daemon/command-task';
-import {
-  type AfterPlaceholder,
-  isCommandTask,
-  programProblem,
-  readStdinPlaceholder,
-  SECRET_FILES_VARIABLE,
-  STDIN_RULE,
-  type TaskSandbox,
-} from '@reelhost/daemon/internal';
+import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
+import { commandTaskProblem, placeholdersOf } from '@reelhost/daemon/contracts/command-task';
+import { type AfterPlaceholder, readStdinPlaceholder, STDIN_RULE } from '@reelhost/daemon/contracts/job-placeholders';
+import { SECRET_FILES_VARIABLE, type TaskSandbox } from '@reelhost/daemon/contracts/task-sandbox';
+import { programProblem } from '@reelhost/daemon/platform/programs';
 import {
   anyText,
   describeOptions,

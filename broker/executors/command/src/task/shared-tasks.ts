@@ -1,10 +1,11 @@
 /**
  * Starts and stops tasks as `reelhost up` requests, until a stop signal. A task that fails does not stop the others.
  */
-import type { Logger } from '@reelhost/daemon';
-import { ExitCode } from '@reelhost/daemon/exit-codes';
-import type { TaskNews, TaskOrder, TaskStart } from '@reelhost/daemon/internal';
-import { onStopSignal } from '@reelhost/daemon/stop-signals';
+
+import type { TaskNews, TaskOrder, TaskStart } from '@reelhost/daemon/contracts/task-process';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
+import { ExitCode } from '@reelhost/daemon/process/exit-codes';
+import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
 import { UsageError } from '@reelhost/session-ops/options';
 import { readInvocation } from './options.js';
 import { type ServedTask, TaskProcess } from './task-process.js';

@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { TaskError } from '@reelhost/sdk';
 import { builtFile } from '@reelhost/session-ops/built-file';
-import { keepSource } from '@reelhost/session-ops/internal';
+import { keepSource } from '@reelhost/session-ops/kept-code';
 import { runContainer } from '../container-run.js';
 import { namesCgroup } from '../core/cgroup-refusal.js';
 import { DELEGATION_FIX } from '../core/enforcement.js';

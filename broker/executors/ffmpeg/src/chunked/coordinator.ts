@@ -6,9 +6,11 @@
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { StreamingFfprobe } from '@reelhost/chunked';
-import { chunkParentOf, fullDiskCode, isDiskError, pathExists } from '@reelhost/daemon/internal';
-import { chunkFolderOf, openChunkFolder, removeChunks } from '@reelhost/daemon/kept-chunks';
-import { jobFile, type LocalRunOrder, markOf } from '@reelhost/daemon/local-run';
+import { chunkParentOf } from '@reelhost/daemon/contracts/chunk-notes';
+import { chunkFolderOf, openChunkFolder, removeChunks } from '@reelhost/daemon/contracts/kept-chunks';
+import { jobFile, type LocalRunOrder, markOf } from '@reelhost/daemon/contracts/local-run';
+import { isDiskError, pathExists } from '@reelhost/daemon/fs/disk-errors';
+import { fullDiskCode } from '@reelhost/protocol/internal';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { Spool } from '../local/command-log.js';
 import { asDiskFailure } from '../local/disk-failures.js';

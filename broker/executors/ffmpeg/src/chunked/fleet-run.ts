@@ -5,14 +5,16 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { StepKind } from '@reelhost/chunked/internal';
-import { GatewayContact, isDiskError, readFailureOf, readSettingsFile } from '@reelhost/daemon/internal';
+import { GatewayContact } from '@reelhost/daemon/contracts/gateway-contact';
 import {
   type GatewayOrder,
   jobFile,
   type LocalRunOrder,
   removeLocalOrder,
   renewLocalOrder,
-} from '@reelhost/daemon/local-run';
+} from '@reelhost/daemon/contracts/local-run';
+import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
+import { readFailureOf, readSettingsFile } from '@reelhost/daemon/fs/settings-file';
 import {
   type EncodeOptions,
   type EncodeRequest,

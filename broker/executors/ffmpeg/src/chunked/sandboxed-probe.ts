@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { StringDecoder } from 'node:string_decoder';
 import type { StreamingFfprobe } from '@reelhost/chunked';
-import { removeTree } from '@reelhost/daemon/folder-tree';
+import { removeTree } from '@reelhost/daemon/fs/folder-tree';
 import { TaskError } from '@reelhost/sdk';
 import { TailBuffer } from '@reelhost/session-ops/core/output-tail';
 import type { OpRun } from '@reelhost/session-ops/ops/op';

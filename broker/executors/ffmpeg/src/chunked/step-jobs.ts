@@ -10,7 +10,6 @@
 import { createHash } from 'node:crypto';
 import { appendFileSync, existsSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { isInterruptedStep } from '@reelhost/daemon/internal';
 import {
   jobFile,
   LOCAL_RUN_TASK,
@@ -18,7 +17,8 @@ import {
   removeLocalOrder,
   renewLocalOrder,
   writeLocalOrder,
-} from '@reelhost/daemon/local-run';
+} from '@reelhost/daemon/contracts/local-run';
+import { isInterruptedStep } from '@reelhost/protocol/internal';
 import {
   BrokerClient,
   BrokerError,

@@ -5,7 +5,7 @@
 
 import { appendFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { flushFile, flushFolder } from '@reelhost/daemon/platform';
+import { flushFile, flushFolder } from '@reelhost/daemon/platform/flush';
 import { damageIn } from '@reelhost/media';
 import { withTypedNames } from './names.js';
 

@@ -5,7 +5,7 @@
  */
 import { spawn } from 'node:child_process';
 import { extname } from 'node:path';
-import { systemPath } from '@reelhost/daemon/internal';
+import { systemPath } from '@reelhost/daemon/platform/system-folders';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import type { ShownFile } from '../sandbox/sandbox.js';
 import type { FileError } from './file-errors.js';

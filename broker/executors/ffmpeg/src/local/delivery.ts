@@ -3,16 +3,19 @@
  * has allowed that.
  *
  * First every output is moved beside its target under a hidden name, and flushed. Then the list of these files is
- * stored durably (@reelhost/daemon/local-run), and only then are they renamed. A job that is killed after the list is
+ * stored durably (@reelhost/daemon/contracts/local-run), and only then are they renamed. A job that is killed after the list is
  * stored does not run ffmpeg again: it only renames the remaining files.
  */
 
 import { lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { chmod, rename, rm } from 'node:fs/promises';
 import { dirname, extname, parse, resolve } from 'node:path';
-import { copyAttributes, replaceFile, throwIfDiskError, tryBackupName } from '@reelhost/daemon/internal';
-import type { FinishedFile } from '@reelhost/daemon/local-run';
-import { flushFile, flushFolder } from '@reelhost/daemon/platform';
+import type { FinishedFile } from '@reelhost/daemon/contracts/local-run';
+import { copyAttributes } from '@reelhost/daemon/fs/attributes';
+import { tryBackupName } from '@reelhost/daemon/fs/backups';
+import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
+import { replaceFile } from '@reelhost/daemon/fs/file-replacement';
+import { flushFile, flushFolder } from '@reelhost/daemon/platform/flush';
 import { fitStem } from '@reelhost/media/internal';
 import { TaskError } from '@reelhost/sdk';
 import { copyContent } from './file-copy.js';

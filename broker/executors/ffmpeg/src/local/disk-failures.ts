@@ -4,11 +4,12 @@
  * commands skip the checks of ffmpeg's log, because their callers interpret the exit code themselves.
  */
 import { dirname } from 'node:path';
-import { diskErrorCode, fullDiskCode } from '@reelhost/daemon/internal';
-import type { LocalRunOrder } from '@reelhost/daemon/local-run';
+import type { LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
+import { diskErrorCode } from '@reelhost/daemon/fs/disk-errors';
+import { fullDiskCode } from '@reelhost/protocol/internal';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { TailBuffer } from '@reelhost/session-ops/core/output-tail';
-import { probeWrite, WRITE_PROBE_BYTES } from '@reelhost/session-ops/internal';
+import { probeWrite, WRITE_PROBE_BYTES } from '@reelhost/session-ops/session/write-probe';
 import { isDiskFull, isLackOfSpace } from '../core/disk-full.js';
 import { execute } from '../ops/media-ops.js';
 import { firstDiskError } from './cut-inputs.js';

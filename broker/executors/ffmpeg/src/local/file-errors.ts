@@ -4,7 +4,7 @@
  * number of one of the command's files.
  */
 import { StringDecoder } from 'node:string_decoder';
-import type { DISK_ERRORS } from '@reelhost/daemon/internal';
+import type { DISK_ERRORS } from '@reelhost/daemon/fs/disk-errors';
 import { STREAM_OUTPUTS } from '../core/argv/local-policy.js';
 
 export type DiskErrorCode = (typeof DISK_ERRORS)[number];

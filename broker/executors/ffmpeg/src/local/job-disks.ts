@@ -3,9 +3,9 @@
  * call on a hung network share would freeze all its jobs. A job therefore waits here before its first such call, and
  * again after any other wait, during which a share may have hung. A hang that begins between two calls is not caught.
  */
-import { answersSoon, waitForDisks } from '@reelhost/daemon/internal';
-import { ScriptPool } from '@reelhost/session-ops/internal';
+import { answersSoon, waitForDisks } from '@reelhost/daemon/fs/disk-wait';
 import { abortReason } from '@reelhost/session-ops/ops/op';
+import { ScriptPool } from '@reelhost/session-ops/process/script-pool';
 
 /**
  * How long the shell that runs the disk checks is kept while it is idle. This exceeds the interval between an encode's

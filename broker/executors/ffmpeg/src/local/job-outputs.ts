@@ -1,9 +1,16 @@
 /** Decides where each file of a local job's work folder goes and what it may replace. delivery.ts moves the files. */
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { keepBackups, keptResultsText, pathExists } from '@reelhost/daemon/internal';
-import { type FinishedFile, type FoundFile, fileMark, jobFile, noteFinished } from '@reelhost/daemon/local-run';
-import { writeWhole } from '@reelhost/daemon/whole-file';
+import {
+  type FinishedFile,
+  type FoundFile,
+  fileMark,
+  jobFile,
+  noteFinished,
+} from '@reelhost/daemon/contracts/local-run';
+import { keepBackups, keptResultsText } from '@reelhost/daemon/fs/backups';
+import { pathExists } from '@reelhost/daemon/fs/disk-errors';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import type { JsonObject } from '@reelhost/sdk';
 import { behindLinks, bringBeside, flushAll, giveNames } from './delivery.js';
 import { checkPlaylistDisk, throwWriteError } from './disk-failures.js';

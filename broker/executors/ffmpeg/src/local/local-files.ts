@@ -4,7 +4,7 @@
  */
 import { closeSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { isDiskError } from '@reelhost/daemon/internal';
+import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
 import type { SessionFiles } from '../core/argv/session-files.js';
 import { type LocalNames, realPath } from './local-names.js';
 

@@ -2,8 +2,8 @@
 
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, extname, isAbsolute, join, resolve } from 'node:path';
-import { pathExists } from '@reelhost/daemon/internal';
-import { isStdin, isStdout } from '@reelhost/daemon/local-run';
+import { isStdin, isStdout } from '@reelhost/daemon/contracts/local-run';
+import { pathExists } from '@reelhost/daemon/fs/disk-errors';
 import { foldedPath, normalPath, pathProblem } from '../core/argv/path-rules.js';
 
 /**

@@ -3,7 +3,7 @@
  * missing, its share may be unmounted, and a later mount would hide whatever the job wrote in its place.
  */
 import { statSync } from 'node:fs';
-import type { LocalRunOrder } from '@reelhost/daemon/local-run';
+import type { LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
 import { TaskError } from '@reelhost/sdk';
 
 /**

@@ -6,8 +6,8 @@
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
-import { jobFile, type LocalRunOrder } from '@reelhost/daemon/local-run';
-import { hasProcessEnded } from '@reelhost/daemon/platform';
+import { jobFile, type LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
+import { hasProcessEnded } from '@reelhost/daemon/platform/processes';
 import { failureReason } from '@reelhost/media';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { endedByStopSignal, interruptIfStopping } from '@reelhost/sdk/internal';

@@ -3,7 +3,7 @@
 import { constants, type Stats, statSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { makeFolder } from '@reelhost/daemon/internal';
+import { makeFolder } from '@reelhost/daemon/fs/durable-names';
 
 /** The umask and group of the user's process, which decide the permissions of its new files. */
 export interface Creator {

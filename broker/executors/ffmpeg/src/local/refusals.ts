@@ -3,9 +3,10 @@
 import { accessSync, constants, realpathSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
-import { pathExists, shellWord, throwIfDiskError } from '@reelhost/daemon/internal';
-import type { LocalRunOrder } from '@reelhost/daemon/local-run';
+import type { LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
+import { pathExists, throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { failureReason } from '@reelhost/media';
+import { shellWord } from '@reelhost/protocol/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { ArgvAllowance } from '../core/argv/check.js';
 import type { CommandModel } from '../core/argv/model.js';

@@ -6,8 +6,10 @@
 import { lstat, readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { haveSameBytes, isPlaylist, pathExists, throwIfDiskError } from '@reelhost/daemon/internal';
-import type { FinishedFile } from '@reelhost/daemon/local-run';
+import type { FinishedFile } from '@reelhost/daemon/contracts/local-run';
+import { pathExists, throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
+import { isPlaylist } from '@reelhost/daemon/fs/playlist-file';
+import { haveSameBytes } from '@reelhost/daemon/fs/same-bytes';
 import { TaskError } from '@reelhost/sdk';
 import { areHeadersInterchangeable } from './mp4-header.js';
 

@@ -7,7 +7,8 @@
  */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import { liesOnMount, listMounts, systemPath } from '@reelhost/daemon/internal';
+import { liesOnMount, listMounts } from '@reelhost/daemon/platform/mounts';
+import { systemPath } from '@reelhost/daemon/platform/system-folders';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import type { ShownFile } from '../sandbox/sandbox.js';
 import { CODES, type CommandFile, type FileError } from './file-errors.js';

@@ -1,6 +1,6 @@
 import { realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, it } from 'vitest';
 import { MANY_FILES } from './local-names.js';

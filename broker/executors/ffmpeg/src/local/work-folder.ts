@@ -3,8 +3,9 @@
 import { lstatSync, mkdirSync, readdirSync, realpathSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
-import { walkTree } from '@reelhost/daemon/folder-tree';
-import { fullDiskCode, pathExists, throwIfDiskError } from '@reelhost/daemon/internal';
+import { pathExists, throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
+import { walkTree } from '@reelhost/daemon/fs/folder-tree';
+import { fullDiskCode } from '@reelhost/protocol/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { ArgvAllowance } from '../core/argv/check.js';
 import { DEFAULT_FILES } from '../core/argv/filter-review.js';

@@ -4,15 +4,17 @@
  */
 import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { ExecutorFault } from '@reelhost/daemon/executor-fault';
-import { isDiskError, listPins, pinFolderOf } from '@reelhost/daemon/internal';
+import type { ExecutorFault } from '@reelhost/daemon/contracts/executor-fault';
+import { listPins } from '@reelhost/daemon/contracts/pins';
+import { pinFolderOf } from '@reelhost/daemon/contracts/state-dir';
+import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { TaskError, Workspace } from '@reelhost/sdk';
 import { isWellFormed } from '@reelhost/sdk/unicode';
 import { alignEnd, alignStart, HeadBuffer, relativePaths, TailBuffer } from '@reelhost/session-ops/core/output-tail';
-import { unpin } from '@reelhost/session-ops/internal';
 import { ENVELOPE_BYTES, MAX_INLINE_BYTES, type Op, type OpRun, parseArgs } from '@reelhost/session-ops/ops/op';
 import { MAX_TIMEOUT_SEC, type ProgramEnd, type ProgramRequest } from '@reelhost/session-ops/process/program';
 import { refusesWrites } from '@reelhost/session-ops/session/disk-usage';
+import { unpin } from '@reelhost/session-ops/session/unpin';
 import { z } from 'zod';
 import { judgeArgv } from '../argv-judge.js';
 import type { CommandModel } from '../core/argv/model.js';

@@ -7,9 +7,9 @@
  * second rule keeps a small, long-running program from blocking the job.
  */
 import { TaskError } from '@reelhost/sdk';
-import { wasKilledForHostMemory } from '@reelhost/session-ops/internal';
 import type { OpRun } from '@reelhost/session-ops/ops/op';
 import { type ProgramEnd, type ProgramRequest, runProgram } from '@reelhost/session-ops/process/program';
+import { wasKilledForHostMemory } from '@reelhost/session-ops/process/resource-errors';
 import type { MemoryCompetitor } from '@reelhost/session-ops/process/resource-watch';
 
 const COUNTS_AFTER_END_MS = 1_000;

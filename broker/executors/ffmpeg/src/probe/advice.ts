@@ -1,7 +1,7 @@
 /** Suggests the commands that install a usable ffmpeg or sandbox. Tests pass a folder as `root`, in place of `/`. */
-import { familyOf, INSTALLERS } from '@reelhost/session-ops/internal';
+import { familyOf, INSTALLERS } from '@reelhost/session-ops/sandbox/advice';
 
-export { sandboxAdvice } from '@reelhost/session-ops/internal';
+export { sandboxAdvice } from '@reelhost/session-ops/sandbox/advice';
 
 /** How to get a full ffmpeg. Homebrew's `ffmpeg` lacks libass, and Fedora's `ffmpeg-free` lacks x264 and x265. */
 export function installHint(platform: NodeJS.Platform = process.platform, root = ''): string {

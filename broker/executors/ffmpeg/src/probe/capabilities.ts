@@ -6,7 +6,7 @@
  * are listed. None is tried unless the owner has enabled the GPU.
  */
 
-import { SLOW_PROBE_TIMEOUT_MS } from '@reelhost/session-ops/internal';
+import { SLOW_PROBE_TIMEOUT_MS } from '@reelhost/session-ops/sandbox/probe-limit';
 import { hardwareEncoders, parseDecoders, parseEncoders, parseFilters } from '../core/feature-lists.js';
 import { type GpuSettings, gpuKindOf, UPLOAD } from '../core/gpu.js';
 import { noSandbox, type Sandbox, type ShownDevices } from '../sandbox/sandbox.js';

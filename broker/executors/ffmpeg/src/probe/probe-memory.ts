@@ -7,8 +7,8 @@ import { createHash } from 'node:crypto';
 import { closeSync, lstatSync, openSync, readdirSync, readFileSync, readlinkSync, readSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { readOwnedFile } from '@reelhost/daemon/owned-file';
-import { writeWhole } from '@reelhost/daemon/whole-file';
+import { readOwnedFile } from '@reelhost/daemon/fs/owned-file';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 
 const FILE = 'probes.json';
 const BOOT_ID = '/proc/sys/kernel/random/boot_id';

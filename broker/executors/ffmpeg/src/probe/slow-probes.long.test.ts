@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { systemProgram } from '@reelhost/daemon/internal';
+import { systemProgram } from '@reelhost/daemon/platform/system-folders';
 import { requires, until } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Sandbox } from '../sandbox/sandbox.js';

@@ -8,10 +8,11 @@
  */
 import { closeSync, existsSync, openSync, readFileSync, readlinkSync, readSync, realpathSync, statSync } from 'node:fs';
 import { basename, isAbsolute, join, normalize } from 'node:path';
-import { processTable } from '@reelhost/daemon/platform';
-import { LIBRARY_FOLDERS, SLOW_PROBE_TIMEOUT_MS } from '@reelhost/session-ops/internal';
+import { processTable } from '@reelhost/daemon/platform/processes';
 import { runChild } from '@reelhost/session-ops/process/child';
 import { MARKER_VARIABLE } from '@reelhost/session-ops/process/marker';
+import { SLOW_PROBE_TIMEOUT_MS } from '@reelhost/session-ops/sandbox/probe-limit';
+import { LIBRARY_FOLDERS } from '@reelhost/session-ops/sandbox/system-paths';
 
 export type Tool = 'ffmpeg' | 'ffprobe';
 

@@ -5,16 +5,9 @@
  */
 import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
-import {
-  type BubblewrapOptions,
-  confined,
-  LIBRARY_FOLDERS,
-  librariesOf,
-  memoryFolder,
-  SYSTEM_DATA,
-  systemMounts,
-} from '@reelhost/session-ops/internal';
 import { PRLIMIT } from '@reelhost/session-ops/process/kernel-limits';
+import { type BubblewrapOptions, confined, memoryFolder, systemMounts } from '@reelhost/session-ops/sandbox/bubblewrap';
+import { LIBRARY_FOLDERS, librariesOf, SYSTEM_DATA } from '@reelhost/session-ops/sandbox/system-paths';
 import type { ReadableParts, Sandbox, SandboxCommand, ShownDevices, WrappedCommand } from './sandbox.js';
 import { socketFilter } from './seccomp.js';
 

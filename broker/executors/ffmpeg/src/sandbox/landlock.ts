@@ -9,7 +9,7 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { LIBRARY_FOLDERS, librariesOf, STORES, SYSTEM_DATA } from '@reelhost/session-ops/internal';
+import { LIBRARY_FOLDERS, librariesOf, STORES, SYSTEM_DATA } from '@reelhost/session-ops/sandbox/system-paths';
 import type { DriverCall, ReadableParts, Sandbox, SandboxCommand, ShownDevices, WrappedCommand } from './sandbox.js';
 import { type FilterOptions, socketFilter } from './seccomp.js';
 

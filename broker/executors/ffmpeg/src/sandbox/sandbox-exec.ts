@@ -8,7 +8,7 @@
  * This profile has never run on a Mac.
  */
 import { realpathSync } from 'node:fs';
-import { librariesOf } from '@reelhost/session-ops/internal';
+import { librariesOf } from '@reelhost/session-ops/sandbox/system-paths';
 import type { ReadableParts, Sandbox, SandboxCommand, WrappedCommand } from './sandbox.js';
 
 /** The path of sandbox-exec on every macOS that has it. */

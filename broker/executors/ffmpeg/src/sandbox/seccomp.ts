@@ -6,14 +6,9 @@
  *   and setting one changes the mode);
  * - memory that can exist outside any process, such as a memfd, because an op's memory limit does not count it.
  */
-import {
-  type Architecture,
-  BPF,
-  callFilter,
-  type Instruction,
-  type RefusedCall,
-  refusals,
-} from '@reelhost/session-ops/internal';
+
+import { BPF, callFilter, type Instruction, refusals } from '@reelhost/session-ops/sandbox/call-filter';
+import type { Architecture, RefusedCall } from '@reelhost/session-ops/sandbox/call-numbers';
 import type { DriverCall, ShownDevices } from './sandbox.js';
 
 const { ALLOW, AND, ARGUMENTS_AT, ERRNO, JUMP_IF_AT_LEAST, JUMP_IF_EQUAL, LOAD, REFUSE, RETURN } = BPF;

@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs';
 import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
-import { bubblewrapOptions, sandboxProgram } from '@reelhost/session-ops/internal';
+import { bubblewrapOptions, sandboxProgram } from '@reelhost/session-ops/sandbox/bubblewrap';
 import { sandboxAdvice } from '../probe/advice.js';
 import type { ProbeMemory } from '../probe/probe-memory.js';
 import { probeOutput } from '../probe/programs.js';

@@ -9,8 +9,8 @@
 import { copyFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { TailBuffer } from '@reelhost/session-ops/core/output-tail';
-import { SLOW_PROBE_TIMEOUT_MS } from '@reelhost/session-ops/internal';
 import { runChild } from '@reelhost/session-ops/process/child';
+import { SLOW_PROBE_TIMEOUT_MS } from '@reelhost/session-ops/sandbox/probe-limit';
 import { type LoopbackTrap, openLoopbackTrap } from './loopback-trap.js';
 import { noSandbox, type Sandbox } from './sandbox.js';
 

@@ -4,7 +4,7 @@
  */
 import type { Command } from '@reelhost/containers/container-run';
 import type { BoxSession as LabelledSession } from '@reelhost/containers/labels';
-import type { Logger } from '@reelhost/daemon';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import type { SessionFiles } from '@reelhost/session-ops/session/session-files';
 import type { ConfiguredLimits } from '../core/command-limits.js';
 import type { CpuPriority } from '../core/command-slice.js';

@@ -9,7 +9,7 @@ import type { Engine } from '@reelhost/containers/engine';
 import { type ContainerPlan, TMP_BYTES, WORKSPACE } from '@reelhost/containers/hardening';
 import { LABEL, sessionLabels } from '@reelhost/containers/labels';
 import { TaskError } from '@reelhost/sdk';
-import { ENGINE_PHRASES } from '@reelhost/session-ops/internal';
+import { ENGINE_PHRASES } from '@reelhost/session-ops/core/engine-phrases';
 import { type CommandProblem, commandProblem, SpaceHints, WORKSPACE_FULL } from '../core/command-verdict.js';
 import { dialectOf } from '../core/dialect.js';
 import { layoutFor, REELBOLT_LAYOUT, REELBOLT_WORKSPACE } from '../core/image-layout.js';

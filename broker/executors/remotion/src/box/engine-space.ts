@@ -2,7 +2,7 @@
  * Decides whether the container engine's disk is too full to offer workspaces. It never withdraws the offer while a
  * session is open, because that session can still publish and delete its files.
  */
-import { diskSpace } from '@reelhost/daemon/internal';
+import { diskSpace } from '@reelhost/daemon/platform/disk-space';
 
 /** The free space of one engine. */
 export class EngineSpace {

@@ -3,8 +3,9 @@
  * never change the entry point, import files with their extension, and look in `package.json` for the packages that
  * they may use. Each session converts its own copy, so that images of earlier releases need no rebuild.
  */
-import { readWhole, writeWhole } from '@reelhost/session-ops/internal';
+
 import { MAX_INLINE_BYTES } from '@reelhost/session-ops/ops/op';
+import { readWhole, writeWhole } from '@reelhost/session-ops/session/whole-file';
 import type { Workspace } from './box.js';
 
 const SOURCES: Readonly<Record<string, string>> = {

@@ -13,7 +13,7 @@ import { type Engine, refused, statusOf } from '@reelhost/containers/engine';
 import { type ContainerPlan, makeContainer, WORKSPACE } from '@reelhost/containers/hardening';
 import { LABEL, sessionLabels } from '@reelhost/containers/labels';
 import type { Removals } from '@reelhost/containers/removals';
-import { writeWhole } from '@reelhost/daemon/whole-file';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import { TaskError } from '@reelhost/sdk';
 import type { ImageLayout } from '../core/image-layout.js';
 import { AgentLink, AgentRefusal } from './agent/link.js';

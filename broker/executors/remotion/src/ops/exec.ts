@@ -1,9 +1,9 @@
 /** Implements the op `exec`, which runs a command from the allow-list in a container of its own. */
 
 import { OutputEnds } from '@reelhost/containers/output-ends';
-import { awakeClock } from '@reelhost/daemon/internal';
+import { awakeClock } from '@reelhost/protocol/internal';
 import { TaskError } from '@reelhost/sdk';
-import { ENGINE_PHRASES } from '@reelhost/session-ops/internal';
+import { ENGINE_PHRASES } from '@reelhost/session-ops/core/engine-phrases';
 import { parseArgs } from '@reelhost/session-ops/ops/op';
 import { MAX_TIMEOUT_SEC } from '@reelhost/session-ops/process/program';
 import { z } from 'zod';

@@ -1,9 +1,9 @@
 /** Implements the workspace ops `writeFile`, `readFile`, `listFiles`, `deletePath` and `status`. */
 import { createHash } from 'node:crypto';
 import { TaskError } from '@reelhost/sdk';
-import { writeWhole } from '@reelhost/session-ops/internal';
 import { read } from '@reelhost/session-ops/ops/file-ops';
 import { ENVELOPE_BYTES, MAX_INLINE_BYTES, parseArgs } from '@reelhost/session-ops/ops/op';
+import { writeWhole } from '@reelhost/session-ops/session/whole-file';
 import { z } from 'zod';
 import type { WorkspaceOp } from './services.js';
 

@@ -1,5 +1,5 @@
 /** Reports the progress of a render, and stops one that makes none. The ops `exec` and `render` share it. */
-import { awakeClock } from '@reelhost/daemon/internal';
+import { awakeClock } from '@reelhost/protocol/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { Command, CommandEnd } from '../box/box.js';
 import type { Allowed } from '../core/exec-allow-list.js';

@@ -12,7 +12,7 @@ import { createInterface } from 'node:readline';
 import { PassThrough, type Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import type { FoundEngine } from '@reelhost/containers/find';
-import { createLog } from '@reelhost/daemon';
+import { createLog } from '@reelhost/daemon/log/daemon-log';
 import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
 import type { BoxOptions, Containment } from '../box/box.js';
 import { openBoxes } from '../box/boxes.js';

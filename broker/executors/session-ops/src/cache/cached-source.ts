@@ -7,7 +7,7 @@ import { type FileHandle, lutimes, open, writeFile } from 'node:fs/promises';
 import type { IncomingHttpHeaders } from 'node:http';
 import { basename, dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { flushFolder } from '@reelhost/daemon/internal';
+import { flushFolder } from '@reelhost/daemon/platform/flush';
 import type { IncomingFile, NewPin, OutgoingFile, TargetFile } from '../session/session-files.js';
 import { writeAll } from '../session/whole-file.js';
 import { BLOCK_BYTES, type Block, giveBackBlocks, takeBlocks } from '../transfer/blocks.js';

@@ -6,7 +6,7 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { diskSpaceSync, settleDisk } from '@reelhost/daemon/internal';
+import { diskSpaceSync, settleDisk } from '@reelhost/daemon/platform/disk-space';
 import { requires, Scope } from '@reelhost/fixtures/harness';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { OpRun } from '../ops/op.js';

@@ -1,7 +1,7 @@
 /** The caches that releases have written, as fixtures/releases/kept-files.ts records them. */
 import { cpSync, existsSync, lstatSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseStoreEntry } from '@reelhost/daemon/store-rule';
+import { parseStoreEntry } from '@reelhost/daemon/net/store-rule';
 import { repositoryRoot, Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, it } from 'vitest';
 import { createTransport } from '../transfer/transport.js';

@@ -8,15 +8,11 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { aborted } from 'node:util';
-import type { Logger } from '@reelhost/daemon';
-import {
-  fullDiskCode,
-  type SourceCacheFolder,
-  STALLED_SOURCE_MS,
-  settleDisk,
-  UNFINISHED_SOURCE,
-} from '@reelhost/daemon/internal';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { type SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE } from '@reelhost/daemon/contracts/source-cache';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import type { Logger } from '@reelhost/daemon/log/daemon-log';
+import { settleDisk } from '@reelhost/daemon/platform/disk-space';
+import { fullDiskCode } from '@reelhost/protocol/internal';
 import { claimedDigest, DigestCheck, isUniqueEtag, keepableEtag, type SourceKey, sourceKey } from './cache-rules.js';
 import { CachedSource } from './cached-source.js';
 import { contentPathOf, VerifiedContent } from './entry-content.js';

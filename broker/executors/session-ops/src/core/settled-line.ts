@@ -2,7 +2,7 @@
  * Builds the log line of an op that has ended, which says what failed and why. An op whose program failed is a normal
  * result for the gateway, but a warning for the operator.
  */
-import { lastErrorLine } from '@reelhost/daemon/last-error-line';
+import { lastErrorLine } from '@reelhost/daemon/log/last-error-line';
 
 /** The maximum length of the failure reason in a log line, in characters. */
 const MAX_REASON = 300;

@@ -1,8 +1,9 @@
 /**
  * Implements the ops `read`, `stat` and `list`, which inspect a session's files, and `close`, which removes them all.
  */
-import type { TreeEntry } from '@reelhost/daemon/folder-tree';
-import { walkSession } from '@reelhost/daemon/internal';
+
+import { walkSession } from '@reelhost/daemon/contracts/pins';
+import type { TreeEntry } from '@reelhost/daemon/fs/folder-tree';
 import { TaskError } from '@reelhost/sdk';
 import { z } from 'zod';
 import { MAX_DEPTH } from '../session/disk-usage.js';

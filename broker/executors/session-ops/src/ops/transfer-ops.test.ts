@@ -4,7 +4,7 @@ import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseStoreEntry } from '@reelhost/daemon/store-rule';
+import { parseStoreEntry } from '@reelhost/daemon/net/store-rule';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { folderFiles } from '../session/folder-files.js';
 import { createTransport } from '../transfer/transport.js';

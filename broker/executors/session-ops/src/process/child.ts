@@ -13,7 +13,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { constants } from 'node:os';
 import type { Duplex, Readable, Writable } from 'node:stream';
-import { awakeClock } from '@reelhost/daemon/internal';
+import { awakeClock } from '@reelhost/protocol/internal';
 import { isTakenDown, SANDBOX_FDS, type SandboxLink } from '../sandbox/sandbox-link.js';
 import type { Guardian } from './guardian.js';
 import { coversFrom } from './inherited-files.js';

@@ -7,8 +7,8 @@
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { setPriority, totalmem } from 'node:os';
-import { systemProgram } from '@reelhost/daemon/internal';
-import { NICENESS } from '@reelhost/daemon/platform';
+import { NICENESS } from '@reelhost/daemon/platform/niceness';
+import { systemProgram } from '@reelhost/daemon/platform/system-folders';
 
 /** The absolute path of `prlimit`, where there is one. */
 export const PRLIMIT = process.platform === 'linux' ? systemProgram('prlimit') : undefined;

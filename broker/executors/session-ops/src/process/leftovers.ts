@@ -3,7 +3,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { readProcess } from '@reelhost/daemon/platform';
+import { readProcess } from '@reelhost/daemon/platform/processes';
 import { isProcOurs, kill } from './marker.js';
 import { livingMembers, type ProcessTree } from './process-tree.js';
 

@@ -9,8 +9,10 @@
  */
 import { randomBytes } from 'node:crypto';
 import { readlinkSync } from 'node:fs';
-import { NO_JOB_MARKER, pidNamespace, processesWithVariable } from '@reelhost/daemon/internal';
-import { hasProcessEnded, processMark } from '@reelhost/daemon/platform';
+import { NO_JOB_MARKER } from '@reelhost/daemon/contracts/no-job-marker';
+import { processesWithVariable } from '@reelhost/daemon/platform/environments';
+import { pidNamespace } from '@reelhost/daemon/platform/pid-namespace';
+import { hasProcessEnded, processMark } from '@reelhost/daemon/platform/processes';
 
 /** The environment variable that carries the marker. */
 export const MARKER_VARIABLE = 'REELHOST_CHILD';

@@ -1,4 +1,4 @@
-import type { ProcessFacts } from '@reelhost/daemon/platform';
+import type { ProcessFacts } from '@reelhost/daemon/platform/processes';
 
 /**
  * Returns a function that tells whether a process started before an executor, and so cannot descend from it. That rules

@@ -11,7 +11,7 @@
  */
 import { constants, lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { basename } from 'node:path';
-import { processesWithVariable } from '@reelhost/daemon/internal';
+import { processesWithVariable } from '@reelhost/daemon/platform/environments';
 import { holdTree, livingMembers, type ProcessTree } from './process-tree.js';
 
 const BLOCK_WITHIN_MS = 1_000;

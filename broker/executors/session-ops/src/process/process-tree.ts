@@ -7,8 +7,8 @@
  * could lose its parent before any scan has seen it, and escape. Stopping and killing are repeated until two scans in a
  * row find nothing, or GIVE_UP_MS have passed, because a process in an uninterruptible wait cannot be killed.
  */
-import { walkProcessTree } from '@reelhost/daemon/internal';
-import { type ProcessFacts, processTable, readProcess } from '@reelhost/daemon/platform';
+import { walkProcessTree } from '@reelhost/daemon/platform/process-walk';
+import { type ProcessFacts, processTable, readProcess } from '@reelhost/daemon/platform/processes';
 import { DAEMON_PREFIX, isIndependent, isProcOurs, kill, type MarkedProcess, markedProcesses } from './marker.js';
 import { startedBefore } from './older-processes.js';
 

@@ -1,5 +1,5 @@
 /** Builds the errors for a program that was killed over memory or process limits. Each names a cause and a remedy. */
-import { describeExcess } from '@reelhost/daemon/internal';
+import { describeExcess } from '@reelhost/daemon/platform/memory-gauge';
 import { TaskError } from '@reelhost/sdk';
 import type { ResourceBreach } from './resource-watch.js';
 

@@ -4,8 +4,9 @@
  * executor. It also applies the program's CPU priority to new processes. Threads are counted on Linux only.
  */
 
-import { MemoryGauge } from '@reelhost/daemon/internal';
-import { hostMemoryBytes, processMark, processTable } from '@reelhost/daemon/platform';
+import { hostMemoryBytes } from '@reelhost/daemon/platform/memory';
+import { MemoryGauge } from '@reelhost/daemon/platform/memory-gauge';
+import { processMark, processTable } from '@reelhost/daemon/platform/processes';
 import { type Priority, yieldSessions } from './kernel-limits.js';
 import { lastPid } from './leftovers.js';
 import { markedProcesses } from './marker.js';

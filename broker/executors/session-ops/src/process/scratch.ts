@@ -6,16 +6,10 @@
 import { mkdtemp, readdir } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { removeTree } from '@reelhost/daemon/folder-tree';
-import {
-  claimPrivateFolder,
-  hasSpace,
-  isOtherPidNamespace,
-  pidNamespace,
-  scratchFolder,
-} from '@reelhost/daemon/internal';
-import { hasProcessEnded } from '@reelhost/daemon/platform';
-import { processMark } from '@reelhost/daemon/processes';
+import { removeTree } from '@reelhost/daemon/fs/folder-tree';
+import { claimPrivateFolder, hasSpace, scratchFolder } from '@reelhost/daemon/fs/temporary-folder';
+import { isOtherPidNamespace, pidNamespace } from '@reelhost/daemon/platform/pid-namespace';
+import { hasProcessEnded, processMark } from '@reelhost/daemon/platform/processes';
 
 const UNKNOWN_START = '0';
 

@@ -1,4 +1,4 @@
-import { isProcessAlive } from '@reelhost/daemon/platform';
+import { isProcessAlive } from '@reelhost/daemon/platform/processes';
 import { expect, test } from 'vitest';
 import { ScriptPool } from './script-pool.js';
 

@@ -7,7 +7,8 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import type { Readable, Writable } from 'node:stream';
-import { runScript, systemPath } from '@reelhost/daemon/internal';
+import { runScript } from '@reelhost/daemon/platform/fixed-script';
+import { systemPath } from '@reelhost/daemon/platform/system-folders';
 import { kill } from './marker.js';
 
 type ScriptEnd = Awaited<ReturnType<typeof runScript>>;

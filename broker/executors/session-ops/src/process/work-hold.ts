@@ -7,9 +7,9 @@
  * If the file is stale, as on a full disk, the bridge could not resume an op before the gateway's timeout. Then only
  * `pause --now` suspends a gateway's op.
  */
-import { BRIDGE_STALE_MS, type BridgeStatusFile, readHostFile } from '@reelhost/daemon/host-files';
-import { awakeClock } from '@reelhost/daemon/internal';
-import { isPausedNow, OPEN_GATE, type WorkGate, watchGate } from '@reelhost/daemon/work-gate';
+import { BRIDGE_STALE_MS, type BridgeStatusFile, readHostFile } from '@reelhost/daemon/contracts/host-files';
+import { isPausedNow, OPEN_GATE, type WorkGate, watchGate } from '@reelhost/daemon/contracts/work-gate';
+import { awakeClock } from '@reelhost/protocol/internal';
 import type { ProgressReport } from '@reelhost/sdk';
 import { suspendTree } from './pipe-writers.js';
 import { continueTree, hasStoppedMember, type ProcessTree } from './process-tree.js';

@@ -1,6 +1,6 @@
 /** Suggests the commands that give this host a usable sandbox. Tests pass `root`, which is put before every path. */
 import { existsSync, readFileSync } from 'node:fs';
-import { systemFolders } from '@reelhost/daemon/internal';
+import { systemFolders } from '@reelhost/daemon/platform/system-folders';
 
 /** The command that installs a package, by the distribution's ID in os-release(5). */
 export const INSTALLERS: Readonly<Record<string, string>> = {

@@ -8,7 +8,7 @@
  */
 import { lstatSync, readlinkSync } from 'node:fs';
 import { release } from 'node:os';
-import { systemFolders, systemProgram } from '@reelhost/daemon/internal';
+import { systemFolders, systemProgram } from '@reelhost/daemon/platform/system-folders';
 import { PRLIMIT } from '../process/kernel-limits.js';
 
 /** What the bubblewrap and the kernel of this host can do. */

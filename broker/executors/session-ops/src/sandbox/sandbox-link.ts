@@ -1,7 +1,7 @@
 /** Defines the files and sockets that `runChild` passes to a sandbox, and detects when a sandbox has ended. */
 import type { Duplex } from 'node:stream';
 import { setTimeout as wait } from 'node:timers/promises';
-import { hasProcessEnded } from '@reelhost/daemon/platform';
+import { hasProcessEnded } from '@reelhost/daemon/platform/processes';
 import type { ProcessTree } from '../process/process-tree.js';
 
 /** The descriptor numbers of a {@link SandboxLink} in the child. Its `files` are numbered upwards from `files`. */

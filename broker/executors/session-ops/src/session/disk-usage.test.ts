@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { diskSpace } from '@reelhost/daemon/internal';
+import { diskSpace } from '@reelhost/daemon/platform/disk-space';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test } from 'vitest';
 import { checkRunning } from './disk-usage.js';

@@ -7,8 +7,10 @@
  * a copy.
  */
 import { rm, rmdir } from 'node:fs/promises';
-import { removeTree, type TreeEntry } from '@reelhost/daemon/folder-tree';
-import { diskSpace, MAX_DEPTH, settleDisk, walkOwnTree, walkSession } from '@reelhost/daemon/internal';
+import { MAX_DEPTH, walkSession } from '@reelhost/daemon/contracts/pins';
+import { removeTree, type TreeEntry } from '@reelhost/daemon/fs/folder-tree';
+import { walkOwnTree } from '@reelhost/daemon/fs/tree-walk';
+import { diskSpace, settleDisk } from '@reelhost/daemon/platform/disk-space';
 import { TaskError } from '@reelhost/sdk';
 import type { SourceCache } from '../cache/source-cache.js';
 import { probeWrite } from './write-probe.js';

@@ -6,17 +6,12 @@ import { randomBytes } from 'node:crypto';
 import { constants, lstatSync, rmSync, writeFileSync } from 'node:fs';
 import { copyFile, type FileHandle, open, rename, symlink, truncate, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { emptyFolder, removeTree } from '@reelhost/daemon/folder-tree';
-import {
-  diskSpace,
-  flushFile,
-  flushFolder,
-  newPinPath,
-  pinFolderOf,
-  pinLinkText,
-  releaseUnusedPins,
-} from '@reelhost/daemon/internal';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { newPinPath, pinLinkText, releaseUnusedPins } from '@reelhost/daemon/contracts/pins';
+import { pinFolderOf } from '@reelhost/daemon/contracts/state-dir';
+import { emptyFolder, removeTree } from '@reelhost/daemon/fs/folder-tree';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { diskSpace } from '@reelhost/daemon/platform/disk-space';
+import { flushFile, flushFolder } from '@reelhost/daemon/platform/flush';
 import { TaskError } from '@reelhost/sdk';
 import { type DiskUsage, hostRoom, measure } from './disk-usage.js';
 import type { IncomingFile, NewPin, OutgoingFile, SessionFiles } from './session-files.js';

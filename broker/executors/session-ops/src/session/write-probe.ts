@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fullDiskCode } from '@reelhost/daemon/internal';
+import { fullDiskCode } from '@reelhost/protocol/internal';
 import { RESERVED_PREFIX } from './session-path.js';
 
 export const WRITE_PROBE_BYTES = 1 << 20;

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseStoreEntry } from '@reelhost/daemon/store-rule';
+import { parseStoreEntry } from '@reelhost/daemon/net/store-rule';
 import { badLineSuite } from '@reelhost/fixtures/harness';
 import { newFile, openFile } from '../session/folder-files.js';
 import { download } from './download.js';

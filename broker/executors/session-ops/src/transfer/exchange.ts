@@ -1,6 +1,6 @@
 /** Provides what downloads and uploads share: the retry loop, the wait for a response, and the reading of an error. */
 import type { ClientRequest, IncomingMessage } from 'node:http';
-import { OutageBudget } from '@reelhost/daemon/internal/network-limits';
+import { OutageBudget } from '@reelhost/daemon/net/network-limits';
 import { explainStoreAnswer } from '@reelhost/media';
 import { isStoreAway, MAX_RETRY_AFTER_MS } from '@reelhost/media/internal';
 import { delayBefore, judgeAnswer, parseRetryAfter } from '../core/retry-policy.js';

@@ -7,7 +7,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { parseStoreEntry } from '@reelhost/daemon/store-rule';
+import { parseStoreEntry } from '@reelhost/daemon/net/store-rule';
 import { retainedBytes } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { newFile, openFile } from '../session/folder-files.js';

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { parseStoreEntry } from '@reelhost/daemon/store-rule';
+import { parseStoreEntry } from '@reelhost/daemon/net/store-rule';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, it } from 'vitest';
 import { newFile, openFile } from '../session/folder-files.js';

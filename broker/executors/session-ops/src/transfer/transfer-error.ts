@@ -1,6 +1,6 @@
 /** Defines the ways a transfer can fail. No message holds the query of a URL, because a presigned URL is a secret. */
 
-import { fullDiskCode } from '@reelhost/daemon/internal';
+import { fullDiskCode } from '@reelhost/protocol/internal';
 import { TaskError } from '@reelhost/sdk';
 
 /** What failed. The op turns `failed` into `stage_failed` or `publish_failed`. */

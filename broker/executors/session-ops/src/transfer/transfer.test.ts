@@ -5,7 +5,7 @@ import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseStoreEntry } from '@reelhost/daemon/store-rule';
+import { parseStoreEntry } from '@reelhost/daemon/net/store-rule';
 import { refusingPort, retainedBytes } from '@reelhost/fixtures/harness';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { newFile, openFile } from '../session/folder-files.js';

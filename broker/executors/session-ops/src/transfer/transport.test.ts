@@ -3,7 +3,7 @@
 import type dns from 'node:dns';
 import type { AddressInfo } from 'node:net';
 import { createServer, isIP, type LookupFunction, type Server, Socket, type TcpNetConnectOpts } from 'node:net';
-import { parseStoreEntry } from '@reelhost/daemon/store-rule';
+import { parseStoreEntry } from '@reelhost/daemon/net/store-rule';
 import { refusingPort } from '@reelhost/fixtures/harness';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { download } from './download.js';

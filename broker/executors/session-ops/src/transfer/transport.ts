@@ -2,7 +2,7 @@
  * Opens connections to object stores and keeps them for the next transfer. The environment names the proxy; plain http
  * uses none.
  *
- * This file applies the network rule, which says which store addresses are allowed (`@reelhost/daemon/store-rule`), at
+ * This file applies the network rule, which says which store addresses are allowed (`@reelhost/daemon/net/store-rule`), at
  * the moment of connecting. A literal address is validated before the request, because Node does no lookup for it. For
  * a name, all its addresses are validated, and Node connects only to those.
  */
@@ -12,19 +12,19 @@ import http from 'node:http';
 import https from 'node:https';
 import { isIP, type LookupFunction, type OnReadOpts, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { trusting } from '@reelhost/daemon/extra-ca';
-import { USER_AGENT } from '@reelhost/daemon/internal';
-import { DIAL_OPTIONS, KnownStores } from '@reelhost/daemon/internal/network-limits';
-import { type ProxyVariables, proxyFor } from '@reelhost/daemon/proxy-choice';
-import type { StoreEntry } from '@reelhost/daemon/store-rule';
+import { trusting } from '@reelhost/daemon/net/extra-ca';
+import { DIAL_OPTIONS, KnownStores } from '@reelhost/daemon/net/network-limits';
+import { type ProxyVariables, proxyFor } from '@reelhost/daemon/net/proxy-choice';
 import {
   type Destination,
   mayAskProxy,
   mayConnect,
   mayLookUp,
   ownNetworks,
+  type StoreEntry,
   type StoreRule,
-} from '@reelhost/daemon/store-rule';
+} from '@reelhost/daemon/net/store-rule';
+import { USER_AGENT } from '@reelhost/daemon/user-agent';
 import { TransferError } from './transfer-error.js';
 import { openTunnel } from './tunnel.js';
 

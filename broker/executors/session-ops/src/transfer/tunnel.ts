@@ -1,8 +1,8 @@
 /** Opens a tunnel through an HTTP proxy, and turns a refusal into the error of a transfer. */
 import type { RequestOptions } from 'node:https';
 import type { Duplex } from 'node:stream';
-import { USER_AGENT } from '@reelhost/daemon/internal';
-import { openTunnel as connect, TunnelRefused } from '@reelhost/daemon/proxy-choice';
+import { openTunnel as connect, TunnelRefused } from '@reelhost/daemon/net/proxy-choice';
+import { USER_AGENT } from '@reelhost/daemon/user-agent';
 import { TransferError } from './transfer-error.js';
 
 /** Asks `proxy` for a connection to `host`:`port`. @throws TransferError with the detail `proxy` when it refuses. */

@@ -6,7 +6,7 @@
  * its state at the beginning. If it has changed, the request is broken off, so a changed file never becomes an object.
  */
 import type { ClientRequest } from 'node:http';
-import { StallWatch } from '@reelhost/daemon/internal/network-limits';
+import { StallWatch } from '@reelhost/daemon/net/network-limits';
 import type { OutgoingFile, SourceFile } from '../session/session-files.js';
 import { BLOCK_BYTES, type Block, giveBackBlocks, takeBlocks } from './blocks.js';
 import { type ContentHash, createContentHash } from './content-hash.js';

@@ -6,7 +6,7 @@ import { chmodSync, closeSync, fchmodSync, futimesSync, mkdirSync, openSync, rea
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { makePrivateFolder } from '@reelhost/daemon/private-folder';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { hostDiskFull, hostRoom, type SessionBounds } from '@reelhost/session-ops/session/disk-usage';
 import { parentOf } from '../../files/input-limits.js';

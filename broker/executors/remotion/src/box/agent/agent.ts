@@ -20,7 +20,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { removeTree } from '@reelhost/daemon/folder-tree';
+import { removeTree } from '@reelhost/daemon/fs/folder-tree';
 import {
   above,
   codeOf,

@@ -7,7 +7,7 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { builtFile } from '@reelhost/session-ops/built-file';
-import { type KeptSource, keepSource } from '@reelhost/session-ops/internal';
+import { type KeptSource, keepSource } from '@reelhost/session-ops/kept-code';
 
 const { resolve } = createRequire(import.meta.url);
 /** Code that makes a script ignore SIGUSR1, on which Node would otherwise open its debugger. */
