@@ -1,0 +1,50 @@
+/**
+ * Names and creates `.reelhost-kept-UID`, the private folder in which reelhost keeps a user's files from being lost.
+ * Each user has a separate one, because several users may write into one output folder.
+ */
+import { chmodSync, lstatSync, mkdtempSync, rmdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { Refusal } from '../process/refusal.js';
+import { throwIfDiskError } from './disk-errors.js';
+import { makePrivateFolder } from './private-folder.js';
+
+/** Returns the path of this user's kept folder in `parent`, whether or not it exists. */
+export function keptFolderIn(parent: string): string {
+  return join(parent, `.reelhost-kept-${process.getuid?.() ?? 0}`);
+}
+
+/**
+ * Creates this user's kept folder in `parent`, with mode 0700, and flushes its name. An existing one is made private.
+ * @returns its path
+ * @throws Refusal `kept_folder_taken` if the name is a link, a file or another user's folder; the error of the file
+ *   system, which is ENOENT if `parent` is missing
+ */
+export function makeKeptFolder(parent: string): string {
+  const path = keptFolderIn(parent);
+  if (lstatSync(path, { throwIfNoEntry: false }) === undefined) {
+    // A missing parent may be on a disk that was removed, so it must not be created.
+    lstatSync(parent);
+    makePrivateFolder(path);
+  }
+  const entry = lstatSync(path);
+  if (!entry.isDirectory() || !isOwnerOfNewFolders(entry.uid, parent))
+    throw new Refusal('kept_folder_taken', `${path} is not a folder of this user; move it away`);
+  try {
+    if ((entry.mode & 0o077) !== 0) chmodSync(path, 0o700);
+  } catch (error) {
+    // FAT and some shares store no modes.
+    throwIfDiskError(error);
+  }
+  return path;
+}
+
+/** FAT, SMB and an NFS server that maps users give this user's new folders another owner. */
+function isOwnerOfNewFolders(uid: number, parent: string): boolean {
+  if (uid === (process.getuid?.() ?? uid)) return true;
+  const probe = mkdtempSync(join(parent, '.reelhost-'));
+  try {
+    return lstatSync(probe).uid === uid;
+  } finally {
+    rmdirSync(probe);
+  }
+}
