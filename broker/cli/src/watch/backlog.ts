@@ -67,6 +67,7 @@ export class Backlog {
   #growing = new Set<string>();
   /** Checks whether the last listing is outdated. Undefined while there is no usable listing. */
   #isOutdated: (() => boolean) | undefined;
+  #holdsFailedFile = false;
   readonly #pace = new ScanPace();
 
   /** @param hold called after a failure that the file did not cause, to delay the jobs of all files */
@@ -88,6 +89,11 @@ export class Backlog {
 
   get hasRecords(): boolean {
     return !this.#memory.isEmpty;
+  }
+
+  /** Whether a file has failed during this run, or the last listing has a file that failed in any run. */
+  get hasFailures(): boolean {
+    return this.tally.failed > 0 || this.#holdsFailedFile;
   }
 
   /** The time until the next scan is allowed. Scans are spaced out to limit their cost, see scan-pace.ts. */
@@ -183,8 +189,10 @@ export class Backlog {
     const found = this.#records.list(running);
     const { files, links, unnamed, skipped, isShare } = found;
     const advice = options.attached === true ? 'touch it to try again' : 'add --retry';
-    const earlier = files
-      .filter((file) => this.#memory.failedEarlier(file.name) && this.#isSettled(file))
+    const failed = files.filter((file) => this.#memory.of(file.name)?.state === 'failed' && this.#isSettled(file));
+    this.#holdsFailedFile = failed.length > 0;
+    const earlier = failed
+      .filter(({ name }) => this.#memory.failedEarlier(name))
       .map(({ name }) => ({ file: name, reason: `it failed in an earlier run; ${advice}` }));
     for (const file of links) if (reporter.isNews(file, 'link')) reporter.report({ event: 'link', file });
     for (const file of unnamed) if (reporter.isNews(file, 'unnamed')) reporter.report({ event: 'unnamed', file });

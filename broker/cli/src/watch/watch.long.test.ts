@@ -126,7 +126,7 @@ it('encodes new files, waits for growing ones, reports failures, and changes no 
   expect(await watch.ended).toBe(0);
 
   const again = new Watch('in', '--once', ...COMMAND);
-  expect(await again.ended).toBe(0);
+  expect(await again.ended).toBe(1);
   expect(again.events('begins')).toEqual([]);
   expect(
     again

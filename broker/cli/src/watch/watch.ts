@@ -53,7 +53,7 @@ const UNCONFINED = '/sandbox';
 
 /**
  * Runs a watch until it is stopped or, with `--once`, until it has processed all files.
- * @returns the exit code, which is 1 if a file has failed under `--once`, and otherwise 0
+ * @returns the exit code, which is 1 under `--once` if a file has failed or the folder holds a failed one, and otherwise 0
  */
 export async function watch(folder: string, words: readonly string[], options: WatchOptions): Promise<number> {
   const feed = feedOf(words, { ...options, wait: options.once });
@@ -109,7 +109,7 @@ class Watcher {
   async run(): Promise<number> {
     // An open connection would keep the process alive after an error.
     await this.#poll().finally(() => this.#leaveHost());
-    return this.setup.options.once === true && this.#backlog.tally.failed > 0 ? ExitCode.unexpected : ExitCode.done;
+    return this.setup.options.once === true && this.#backlog.hasFailures ? ExitCode.unexpected : ExitCode.done;
   }
 
   async #poll(): Promise<void> {
