@@ -9,6 +9,9 @@ import { print, printJson } from './terminal/terminal.js';
 /** The version of this command. */
 export const version = ownVersion(import.meta.url);
 
+/** The release before this one. This command works with a running host of that release, and refuses older ones. */
+export const PREVIOUS_RELEASE = '0.15.0';
+
 const BROKER = '@reelhost/broker';
 const PARTS = [BROKER, '@reelhost/bridge', '@reelhost/executor-ffmpeg', '@reelhost/executor-remotion', '@reelhost/sdk'];
 

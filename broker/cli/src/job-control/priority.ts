@@ -5,7 +5,6 @@ import { MAX_PRIORITY } from '@reelhost/protocol';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { withBroker } from '../client/connect/broker-access.js';
 import { inspect } from '../client/connect/connection.js';
-import { olderHostError } from '../client/connect/older-host.js';
 import { inBatches, type JobEntry } from '../client/jobs/history.js';
 import { actionFilter, type FilterFlags, isLocal, printForeignCount, selectJobs } from '../client/jobs/job-filter.js';
 import { findJobs, shortId } from '../client/jobs/job-ids.js';
@@ -80,7 +79,6 @@ async function change(client: BrokerClient, job: JobEntry, priority: number): Pr
     return undefined;
   } catch (error) {
     if (!(error instanceof BrokerError)) throw error;
-    if (error.code === 'unknown_message') throw olderHostError('changing a priority');
     if (error.code !== 'priority_rejected') throw error;
     if (error.details.reason !== 'running') return 'it has already ended';
     const isSent = (await waitingAtGateway(client, [job])).length > 0;

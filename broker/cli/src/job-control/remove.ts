@@ -5,10 +5,10 @@
 
 import { rmSync } from 'node:fs';
 import { jobFile, LOCAL_RUN_TASK, removeLocalOrder } from '@reelhost/daemon/contracts/local-run';
-import { assumedSubmitter, type JobView } from '@reelhost/protocol/internal';
+import type { JobView } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { withBroker } from '../client/connect/broker-access.js';
-import { requireCurrentRelease, requireStateDir } from '../client/connect/connection.js';
+import { requireStateDir } from '../client/connect/connection.js';
 import { inBatches, type JobEntry, type JobState } from '../client/jobs/history.js';
 import {
   actionFilter,
@@ -43,7 +43,6 @@ export async function remove(ids: readonly string[], options: RemoveOptions): Pr
   const removed = new Set<string>();
   let named: readonly JobEntry[] | undefined;
   const { refusals, foreign, ofPrograms } = await withBroker(options, async (client, { runs }) => {
-    requireCurrentRelease(client, 'removing jobs');
     if (filter === undefined) {
       named ??= await findJobs(client, ids);
       return {
@@ -76,10 +75,8 @@ export async function remove(ids: readonly string[], options: RemoveOptions): Pr
 function isFromCli(view: JobView | undefined): boolean {
   // Treat a job that is already gone as submitted by the CLI, because removing it again is harmless.
   if (view === undefined) return true;
-  // A broker of 0.4.0 does not record the submitter.
-  const submitter = view.submitter ?? assumedSubmitter(view.id, view.task, view.cwd ?? null);
   // Accept only the CLI's own jobs, because any other submitter may still want to fetch the result.
-  return OWN_SUBMITTERS.includes(submitter) && view.foreign !== 'submitted';
+  return OWN_SUBMITTERS.some((own) => own === view.submitter) && view.foreign !== 'submitted';
 }
 
 /** Removes the jobs, and adds their ids to `removed`. @returns the reason for each job that must stay */

@@ -109,9 +109,12 @@ describe('a scheduled command', { timeout: 180_000 }, () => {
     await user.ok('schedules', 'remove', 'daily');
   });
 
-  it('is still a task if the host serves that name', async () => {
+  it('stays a command with key=value, as with submit, even if the host serves that name', async () => {
     user.configure('[[task]]\nname = "cat"\ncommand = ["cat", "{file}"]');
-    const added = await user.ok('schedules', 'add', '--json', '--cron', '0 0 29 2 *', '--', 'cat', 'file=a');
-    expect(JSON.parse(added)).toMatchObject({ task: 'cat', args: { file: 'a' } });
+    const add = async (name, ...words) =>
+      JSON.parse(await user.ok('schedules', 'add', '--json', '--name', name, '--cron', '0 0 29 2 *', ...words));
+    expect(await add('task', 'cat', 'file=a')).toMatchObject({ task: 'cat', args: { file: 'a' } });
+    await add('command', '--', 'cat', 'file=a');
+    expect((await schedules()).find(({ id }) => id === 'command').command).toMatch(/^cat '?file=a/);
   });
 });

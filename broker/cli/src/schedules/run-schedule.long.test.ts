@@ -1,9 +1,6 @@
 /** `schedules run`, and what `schedules` and `schedules add` say about a schedule's jobs. */
-import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { connect, createServer } from 'node:net';
-import { join } from 'node:path';
-import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
 import { eventually, Owner } from '../../tests/owner.js';
 
 const user = new Owner('[[task]]\nname = "check"\ncommand = ["test", "-e", "{file}"]\n');
@@ -66,25 +63,6 @@ describe('schedules run', { timeout: 180_000 }, () => {
     await add('queue');
     expect(await user.run('schedules', 'run', 'slow')).toMatchObject(refusal(second));
     await user.ok('cancel', second, first);
-  });
-
-  it('advises a restart if the broker does not know the request', async () => {
-    // Both types have the same length, because a frame begins with its own.
-    const proxy = createServer((client) => {
-      const broker = connect(user.places.socket).on('error', () => undefined);
-      client.on('data', (data) =>
-        broker.write(data.toString('latin1').replace('run_schedule', 'not_existing'), 'latin1'),
-      );
-      client.on('close', () => broker.destroy()).on('error', () => undefined);
-      broker.pipe(client);
-    });
-    const socket = join(user.dir, 'old.sock');
-    await once(proxy.listen(socket), 'listening');
-    onTestFinished(() => void proxy.close());
-    expect(await user.run('schedules', 'run', 'check', '--socket', socket)).toMatchObject({
-      code: 4,
-      err: expect.stringMatching(/older version.*reelhost stop --wait/),
-    });
   });
 });
 

@@ -8,7 +8,6 @@ import { RUN_SCHEDULE } from '@reelhost/sdk/internal';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';
 import { withBroker } from '../client/connect/broker-access.js';
 import { requireStateDir } from '../client/connect/connection.js';
-import { olderHostError } from '../client/connect/older-host.js';
 import { readSchedules, type ScheduleEntry } from '../client/jobs/schedule-list.js';
 import { UNKNOWN_OUTCOME_CODES, UnconfirmedJob } from '../client/jobs/unconfirmed-job.js';
 import type { PathOptions } from '../config/paths.js';
@@ -56,7 +55,6 @@ async function queueJob(client: BrokerClient, { id: name, args }: ScheduleEntry)
     return await client[RUN_SCHEDULE](name, submissionId);
   } catch (error) {
     if (!(error instanceof BrokerError)) throw error;
-    if (error.code === 'unknown_message') throw olderHostError('"schedules run"');
     if (error.code === 'run_rejected') throw usage(`${name} cannot run now: ${error.message}`);
     if (!UNKNOWN_OUTCOME_CODES.test(error.code)) throw error;
     const plainId = submissionJobId(submissionId);

@@ -6,16 +6,9 @@
 import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
 import { readOrderedCommand } from '@reelhost/daemon/contracts/command-order';
-import {
-  commandLine,
-  isOlderThan,
-  SCHEDULE_ORDER_PREFIX,
-  scheduleOrderArgs,
-  scheduleOrderId,
-} from '@reelhost/protocol/internal';
+import { commandLine, SCHEDULE_ORDER_PREFIX, scheduleOrderArgs, scheduleOrderId } from '@reelhost/protocol/internal';
 import { type BrokerClient, raw } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connect/connection.js';
-import { olderHostError } from '../client/connect/older-host.js';
 import { submitter } from '../client/jobs/job-options.js';
 import type { ScheduleEntry } from '../client/jobs/schedule-list.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -48,7 +41,7 @@ export async function readScheduledWork(
   openHost: OpenHost,
 ): Promise<ScheduledWork> {
   const env = readEnvFlags(flags.env);
-  if (isAfterSeparator && !(await meansScheduledTask(words, env, flags, openHost)))
+  if (isAfterSeparator && !(await meansTask(words, env, flags, openHost)))
     return scheduledCommand(words, env, flags, openHost);
   if (namesOf(env).length > 0)
     throw new CommandError(ExitCode.usage, 'a schedule takes --env only for a command, which goes after "--"');
@@ -61,7 +54,7 @@ export async function readScheduledWork(
     const args = argsFor(facts);
     requireArguments(task, facts, args);
     refuseDescriptorsIn(args.text);
-    const request = { ...declaration, ...submitter(client), task, args };
+    const request = { ...declaration, ...submitter(), task, args };
     await requireDemands(client, request, facts.demands);
     await client.schedule(request);
     if (facts.warning !== undefined) printNotice(`warning: ${facts.warning}`);
@@ -84,22 +77,6 @@ export function withCommand(
   return order === null ? entry : { ...entry, command: commandLine(order.argv), cwd: order.cwd };
 }
 
-/**
- * Whether the words after `--` name a task rather than a command. Unlike `submit`, this also accepts the form
- * `-- TASK key=value`, because `schedules add` accepted it in 0.3.0.
- */
-async function meansScheduledTask(
-  words: readonly string[],
-  env: EnvFlags,
-  flags: CommandFlags,
-  openHost: OpenHost,
-): Promise<boolean> {
-  if (await meansTask(words, env, flags, openHost)) return true;
-  const [name = '', ...operands] = words;
-  const hasOperands = operands.length > 0 && !operands.some((word) => word.startsWith('-'));
-  return hasOperands && meansTask([name], env, flags, openHost, true);
-}
-
 function scheduledCommand(
   argv: readonly string[],
   env: EnvFlags,
@@ -111,30 +88,19 @@ function scheduledCommand(
   const order = { ...commandOrder(argv, env, flags), stdin: undefined };
   const declare = async (declaration: Declaration, before: ScheduleEntry | undefined): Promise<void> => {
     const client = await openHost();
-    // Refuse a broker before 0.4.0, which would accept the schedule and then fail each of its jobs.
-    if (isOlderThan(client.terms.brokerVersion, '0.4')) throw olderHostError('scheduled commands');
     const orderId = SCHEDULE_ORDER_PREFIX + randomBytes(16).toString('hex');
     const request = { ...declaration, task: await serveCommands(client, flags), args: raw(scheduleOrderArgs(orderId)) };
     await requireDemands(client, request, undefined, env.templates);
-    const times = before && keptTimes(client, before, argv, declaration);
+    // Each declaration stores a new order, so without `keepTimes` the broker would see a new schedule, and an interval
+    // schedule would fire at once.
+    const times = before !== undefined && runsCommand(client, before, argv) && { keepTimes: true };
     await withOrder(client, order, (submit) => submit(() => client.schedule({ ...request, ...times }), orderId));
   };
   return { name: basename(argv[0] ?? ''), declare };
 }
 
-/**
- * Returns the options that keep a schedule's times when the same command is declared again. Each declaration stores a
- * new order, so without them the broker would see a new schedule, and an interval schedule would fire at once.
- */
-function keptTimes(
-  client: BrokerClient,
-  before: ScheduleEntry,
-  argv: readonly string[],
-  declaration: Declaration,
-): Pick<Declaration, 'keepTimes' | 'startAt'> {
-  const { command, cwd, everyMs, nextAt } = withCommand(before, requireStateDir(client));
-  if (command !== commandLine(argv) || cwd !== process.cwd()) return {};
-  if (!isOlderThan(client.terms.brokerVersion, '0.7')) return { keepTimes: true };
-  // A broker before 0.7.0 lacks `keepTimes`. A start time has the same effect, unless the clock is wrong.
-  return everyMs === declaration.everyMs && nextAt !== null ? { startAt: Date.parse(nextAt) } : {};
+/** Whether the schedule runs this command in the current folder. */
+function runsCommand(client: BrokerClient, schedule: ScheduleEntry, argv: readonly string[]): boolean {
+  const { command, cwd } = withCommand(schedule, requireStateDir(client));
+  return command === commandLine(argv) && cwd === process.cwd();
 }

@@ -7,7 +7,7 @@ import { withBroker } from '../client/connect/broker-access.js';
 import { requireStateDir } from '../client/connect/connection.js';
 import { inBatches } from '../client/jobs/history.js';
 import { shortId } from '../client/jobs/job-ids.js';
-import { jobOptions, nameIfSupported } from '../client/jobs/job-options.js';
+import { jobOptions } from '../client/jobs/job-options.js';
 import { readSchedules, type ScheduleEntry } from '../client/jobs/schedule-list.js';
 import { type PathOptions, runningHost, startCommand } from '../config/paths.js';
 import { hostTimeZone } from '../config/time-zone.js';
@@ -94,7 +94,7 @@ export async function addSchedule(
       throw new CommandError(ExitCode.usage, `there is a schedule ${name} (${whenText(before)}); ${advice}`);
     }
     const declaration = {
-      ...(await jobOptions(client, { ...options, name: nameIfSupported(client, options.name) })),
+      ...(await jobOptions(client, options)),
       declarationId: name,
       cron,
       everyMs,

@@ -8,8 +8,7 @@ import { programProblem } from '@reelhost/daemon/platform/programs';
 import { commandLine } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { outsideJob } from '../client/caller/outside-job.js';
-import { isEarlierRelease, requireStateDir } from '../client/connect/connection.js';
-import { olderHostError } from '../client/connect/older-host.js';
+import { requireStateDir } from '../client/connect/connection.js';
 import { askUpWithLongTimeout } from '../client/host/requests.js';
 import type { JobFlags } from '../client/jobs/job-options.js';
 import { isUpAlive, isUpStopping, readUpStatus } from '../client/state-dir/status-file.js';
@@ -105,7 +104,6 @@ function ownOomScore(): number | undefined {
  */
 export async function serveCommands(client: BrokerClient, flags: CommandFlags): Promise<string> {
   const stateDir = requireStateDir(client);
-  if (isEarlierRelease(client)) throw olderHostError('queued commands');
   openOrders(stateDir);
   const isPlanned = (): boolean =>
     readUpStatus(stateDir)?.parts.some(({ name }) => name === COMMAND_PARTS.plain) === true;

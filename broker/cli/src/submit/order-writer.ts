@@ -20,7 +20,7 @@ import { diskSpaceSync, settleDisk } from '@reelhost/daemon/platform/disk-space'
 import { flushFile, flushFolder } from '@reelhost/daemon/platform/flush';
 import { withOrderMark } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError, type RawJson } from '@reelhost/sdk';
-import { requireCurrentRelease, requireStateDir } from '../client/connect/connection.js';
+import { requireStateDir } from '../client/connect/connection.js';
 import { UNKNOWN_OUTCOME_CODES } from '../client/jobs/unconfirmed-job.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatBytes } from '../terminal/amounts.js';
@@ -80,7 +80,6 @@ export async function withOrder<T>(
   use: (submit: Submit) => Promise<T>,
 ): Promise<T> {
   if (order === undefined) return use((enqueue) => enqueue());
-  if (order.command?.mergeOutput === true) requireCurrentRelease(client, '--merge-output');
   const writer = new OrderWriter(requireStateDir(client), client.terms.hostReserveBytes, order);
   try {
     await writer.write();

@@ -1,7 +1,7 @@
 /** Turns the words and flags of `submit` into jobs. Mistakes that need no host are rejected before a host starts. */
 import { TWO_INPUTS } from '@reelhost/daemon/contracts/job-placeholders';
 import { type BrokerClient, raw } from '@reelhost/sdk';
-import { inspect, requireCurrentRelease, requireStateDir } from '../client/connect/connection.js';
+import { inspect, requireStateDir } from '../client/connect/connection.js';
 import { stepOf } from '../client/steps/step-request.js';
 import { usage } from '../exit-codes.js';
 import { hasUndecodedArgument } from '../run/environment.js';
@@ -69,7 +69,6 @@ export async function readSubmission(
   if (flags.batch !== undefined && (words.length === 0 || isAfterSeparator)) {
     const { inputs, environment } = commandBatch(await readBatch(flags.batch, openHost), words, env, flags);
     if (inputs.length === 0) return undefined;
-    if (flags.mergeOutput === true) requireCurrentRelease(await openHost(), '--merge-output');
     return { task: await serveCommands(await openHost(), flags), inputs, order: { environment, stdin } };
   }
   const isBatch = flags.jsonl !== undefined;
@@ -167,8 +166,7 @@ function taskOrder(
   if (stdin !== undefined && facts.hasStdin === true) throw usage(`${task}: ${TWO_INPUTS}`);
   if (given.length > 0 || stdin !== undefined) {
     if (facts.isSent) throw usage(`${task} runs on other hosts, which take no --env or --stdin`);
-    if (!facts.takesOrders)
-      throw usage(facts.warning ?? `--env and --stdin need a [[task]] on a host of 0.3.0 or later; ${task} is not one`);
+    if (!facts.takesOrders) throw usage(facts.warning ?? `--env and --stdin need a [[task]]; ${task} is not one`);
     openOrders(stateDir);
     requireAllowed(task, given, facts);
   }

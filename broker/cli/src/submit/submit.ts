@@ -5,7 +5,7 @@ import { wholeOfQueue } from '@reelhost/protocol';
 import { BrokerError, type JobHandle } from '@reelhost/sdk';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';
 import { asCommandError } from '../client/connect/broker-access.js';
-import { jobName, jobOptions, nameIfSupported, submitter } from '../client/jobs/job-options.js';
+import { jobName, jobOptions, submitter } from '../client/jobs/job-options.js';
 import { enqueueJob, UnconfirmedJob } from '../client/jobs/unconfirmed-job.js';
 import { INTERRUPTED } from '../client/progress/job-progress.js';
 import { untilEnd } from '../client/progress/job-wait.js';
@@ -61,7 +61,7 @@ export function submitTask(
     // Leave out the working directory and umask for a queued command, because its order already holds them.
     const request = {
       ...(await jobOptions(client, options)),
-      ...(!(order && isCommandTask(task)) && submitter(client)),
+      ...(!(order && isCommandTask(task)) && submitter()),
       task,
     };
     await requireDemands(client, request, demands, order?.environment.templates);
@@ -78,7 +78,7 @@ export function submitTask(
       // job, and lets the command report which lines it has submitted.
       const interrupt = interruptSignal({ abortsAtShutdown: !wait && options.follow !== true });
       const nameOf = (input: Input): string | undefined =>
-        request.name ?? nameIfSupported(client, jobName(defaultJobName(task, input, isSent === true)));
+        request.name ?? jobName(defaultJobName(task, input, isSent === true));
       const spool = new OutcomeSpool(client);
       const spooled = (handle: JobHandle): JobHandle => {
         if (inputs.length === 1 || options.follow === true) return handle;

@@ -5,7 +5,7 @@ import type { JobDemands } from '@reelhost/daemon/contracts/job-placeholders';
 import { nearest } from '@reelhost/daemon/nearest';
 import type { BrokerClient, RawJson } from '@reelhost/sdk';
 import { asCommandError } from '../client/connect/broker-access.js';
-import { inspect, isEarlierRelease, requireStateDir } from '../client/connect/connection.js';
+import { inspect, requireStateDir } from '../client/connect/connection.js';
 import { INTERNAL, mayServe } from '../client/health/part-tasks.js';
 import { type HostChoice, keepHost, openHost } from '../client/host/local-host.js';
 import { isUpAlive, readUpStatus, type UpPartStatus, type UpStatus } from '../client/state-dir/status-file.js';
@@ -24,7 +24,7 @@ const REGISTER_WITHIN_MS = 10_000;
 const MAX_LATE_REPLIES_MS = 30_000;
 const POLL_MS = 100;
 const MAX_NAMES_SHOWN = 10;
-const READS_ORDERS = /^reelhost-executor-command\/(?!0\.[0-2]\.)/;
+const READS_ORDERS = /^reelhost-executor-command\//;
 
 /** What the host knows of a task. */
 export interface TaskFacts {
@@ -172,7 +172,7 @@ export async function lookUpTask(client: BrokerClient, task: string, awaitsAny =
       ...{ up, isNamed, isUnknown: !isLoading, required: [] },
       warning: `no executor serves the task "${task}"${isLoading ? ' yet' : ''}; ${advice}`,
       parts: isNamed ? own : absent.filter(({ name }) => name.startsWith('executor ')),
-      takesOrders: isNamed && !isEarlierRelease(client),
+      takesOrders: isNamed,
     };
   }
 }

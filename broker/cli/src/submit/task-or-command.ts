@@ -1,11 +1,11 @@
 /**
- * Decides whether the words after `submit --` name a task or a command. Up to 0.2.0 they were always `TASK [JSON]`, and
- * the job waited for an executor that connected later. For compatibility, `TASK JSON` still means a task. A name alone
- * means a task if the host or its journal knows that task, and otherwise a command.
+ * Decides whether the words after `submit --` name a task or a command. `TASK JSON` means a task, whose job may wait
+ * for an executor that connects later. A name alone means a task if the host or its journal knows that task, and
+ * otherwise a command.
  */
 import { commandLine } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
-import { codeOf, inspect } from '../client/connect/connection.js';
+import { inspect } from '../client/connect/connection.js';
 import { readHistory } from '../client/jobs/history.js';
 import { readSchedules } from '../client/jobs/schedule-list.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -15,11 +15,8 @@ import { type CommandFlags, SHELL_TEXT, whyNoProgram } from './command-job.js';
 import { type EnvFlags, namesOf } from './job-variables.js';
 import { lookUpTask, type TaskFacts } from './task-host.js';
 
-/**
- * Flags that were added together with `submit -- COMMAND` or later. They suggest a command, because a script from the
- * time when `--` could only precede a task does not use them.
- */
-const NEW_FLAGS = ['stdin', 'follow', 'at', 'runIf', 'outputs', 'noOutputs', 'mergeOutput'] as const;
+/** Flags that suggest a command where the words alone could also name a task. */
+const COMMAND_FLAGS = ['stdin', 'follow', 'at', 'runIf', 'outputs', 'noOutputs', 'mergeOutput'] as const;
 /** Matches a versioned task name, such as `acme.transcribe.v1`. */
 const VERSIONED_KEY = /^[\w.-]+\.v\d+$/;
 /** If the broker has not recorded a name as a task, this many of the newest jobs with that task name are checked. */
@@ -27,35 +24,31 @@ const JOBS_READ = 100;
 
 type TaskFlags = CommandFlags & { readonly jsonl?: string; readonly stdin?: string; readonly follow?: boolean };
 
-/**
- * Whether the words name a task.
- * @param hasOperands whether words such as `key=value` follow the name, and may fill its placeholders
- */
+/** Whether the words name a task. */
 export async function meansTask(
   words: readonly string[],
   env: EnvFlags,
   flags: TaskFlags,
   openHost: () => Promise<BrokerClient>,
-  hasOperands = false,
 ): Promise<boolean> {
   const [name = '', json] = words;
   const { jsonl, stdin } = flags;
   if (name === '' || words.length > 2 || (json !== undefined && !/^\s*\{|^-$/.test(json))) return false;
   const hasArguments = (json ?? jsonl) !== undefined;
-  const isNewForm = namesOf(env).length > 0 || NEW_FLAGS.some((flag) => flags[flag] !== undefined);
+  const suggestsCommand = namesOf(env).length > 0 || COMMAND_FLAGS.some((flag) => flags[flag] !== undefined);
   if (whyNoProgram(name, env) !== null) {
-    if (hasArguments ? !/^[.~]{0,2}\//.test(name) : !isNewForm && VERSIONED_KEY.test(name)) return true;
+    if (hasArguments ? !/^[.~]{0,2}\//.test(name) : !suggestsCommand && VERSIONED_KEY.test(name)) return true;
     const client = await openHost();
     const facts = await lookUpTask(client, name);
-    if (facts.isNamed || (!isNewForm && mayBeLoading(name, facts))) return true;
+    if (facts.isNamed || (!suggestsCommand && mayBeLoading(name, facts))) return true;
     return (await journalUse(client, name)) !== 'none';
   }
   if (jsonl === undefined && (stdin !== undefined || namesOf(env).length > 0)) return false;
   const hasTaskArguments = json === undefined ? hasArguments : json === '-' || isJsonObject(json);
-  if (isNewForm || !hasTaskArguments || name.includes('/')) {
+  if (suggestsCommand || !hasTaskArguments || name.includes('/')) {
     const client = await openHost();
     const { isNamed, isForeign, required } = await lookUpTask(client, name);
-    if (!hasArguments && !hasOperands && required.length > 0) return false;
+    if (!hasArguments && required.length > 0) return false;
     const use = isForeign ? 'foreign' : isNamed ? 'served' : await journalUse(client, name);
     if (use === 'none') return false;
     if (use !== 'served') {
@@ -84,7 +77,7 @@ function mayBeLoading(name: string, { parts }: TaskFacts): boolean {
  * owner's command into a task.
  */
 async function journalUse(client: BrokerClient, task: string): Promise<'served' | 'foreign' | 'awaited' | 'none'> {
-  if (await isRecordedTask(client, task)) return 'served';
+  if ((await inspect(client, 'tasks', { tasks: [task] })).data.includes(task)) return 'served';
   const { jobs } = await readHistory(client, { limit: JOBS_READ, tasks: [task] });
   if (jobs.some(({ startedAt }) => startedAt !== null)) {
     const { data } = await inspect(client, 'jobs', { limit: JOBS_READ, tasks: [task] });
@@ -93,16 +86,6 @@ async function journalUse(client: BrokerClient, task: string): Promise<'served' 
   }
   if (jobs.some(({ state }) => state === 'waiting')) return 'awaited';
   return (await readSchedules(client)).some((schedule) => schedule.task === task) ? 'awaited' : 'none';
-}
-
-async function isRecordedTask(client: BrokerClient, task: string): Promise<boolean> {
-  try {
-    return (await inspect(client, 'tasks', { tasks: [task] })).data.includes(task);
-  } catch (error) {
-    // Brokers before 0.5.0 record no task names, and reject this request.
-    if (codeOf(error) === 'invalid_inspect') return false;
-    throw error;
-  }
 }
 
 /**

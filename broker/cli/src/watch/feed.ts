@@ -8,7 +8,7 @@ import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
 import { inspect } from '../client/connect/connection.js';
 import { type HostChoice, openHost } from '../client/host/local-host.js';
-import { type JobFlags, jobOptions, nameIfSupported, submitter } from '../client/jobs/job-options.js';
+import { type JobFlags, jobOptions, submitter } from '../client/jobs/job-options.js';
 import { fillIn, findPreset, type PresetFlags, presetOrder } from '../config/presets.js';
 import { fieldsOf } from '../core/json-fields.js';
 import { CommandError, ExitCode, usage } from '../exit-codes.js';
@@ -94,7 +94,7 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
       const argv = fillIn(template, path, join(out, dirname(outName), fitStem(basename(outName), suffix)));
       const found = { path, mark, results, needsBackup, inherited, outFolder: out };
       const command = { argv, cwd: out, found, preset, ...damage, ...distribution };
-      return submit(client, command, id, await jobOptions(client, { ...flags, name: nameIfSupported(client, name) }));
+      return submit(client, command, id, await jobOptions(client, { ...flags, name }));
     },
   };
 }
@@ -155,8 +155,8 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
       const text = args.text.replace(PLACEHOLDER, (_, key: keyof typeof values) =>
         JSON.stringify(values[key]).slice(1, -1),
       );
-      const named = await jobOptions(client, { ...flags, name: nameIfSupported(client, file.name) });
-      const options = { ...named, ...submitter(client), ...(out && { cwd: out }) };
+      const named = await jobOptions(client, { ...flags, name: file.name });
+      const options = { ...named, ...submitter(), ...(out && { cwd: out }) };
       return client.enqueue({ ...options, id, task, args: raw(text) });
     },
   };

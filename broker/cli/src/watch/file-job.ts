@@ -1,13 +1,11 @@
 /** Finds or submits the job of a watched file, so that the file's work is not done twice. */
-import { isOlderThan } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError, type JobHandle } from '@reelhost/sdk';
-import { inspect, requireStateDir } from '../client/connect/connection.js';
+import { inspect } from '../client/connect/connection.js';
 import { findEntries } from '../client/jobs/history.js';
 import { timeoutOf } from '../client/jobs/job-options.js';
 import { readSkippedSteps, type SkippedSteps } from '../client/steps/step-replays.js';
 import { readSteps, readStepViews } from '../client/steps/steps.js';
 import { retryAsOwner } from '../job-control/retry-orders.js';
-import { readJobLog } from '../logs/job-log.js';
 import type { Attempt } from './backlog.js';
 import type { Arrival, Feed } from './feed.js';
 import { jobIdOf } from './identity.js';
@@ -34,9 +32,7 @@ export async function continueSteps(
   timeout: number | undefined,
 ): Promise<{ readonly memo: Attempt; readonly skipped: SkippedSteps } | undefined> {
   const { firstAttempt = 0 } = memo;
-  // Use a new job on a broker before 0.6. That broker does not record that a step's arguments have changed, so every
-  // retry of the old job could fail at that step.
-  if (memo.attempt === firstAttempt || isOlderThan(client.terms.brokerVersion, '0.6')) return undefined;
+  if (memo.attempt === firstAttempt) return undefined;
   for (let attempt = memo.attempt; attempt >= firstAttempt; attempt -= 1) {
     const [job] = await findEntries(client, jobIdOf(memo.identity, attempt));
     if (job === undefined) continue;
@@ -59,10 +55,7 @@ export async function continueSteps(
  * that step again, so the file needs a new job.
  */
 export async function hasChangedStep(client: BrokerClient, id: string): Promise<boolean> {
-  const steps = await readStepViews(client, id);
-  if (steps.some(({ changed }) => changed !== undefined)) return steps.some(({ changed }) => changed);
-  // A broker of 0.6.0 to 0.8.0 lacks the field `changed`, and records a step's changed arguments only in its log.
-  return (await readJobLog(requireStateDir(client), id, ['step.changed'])).length > 0;
+  return (await readStepViews(client, id)).some(({ changed }) => changed);
 }
 
 /**

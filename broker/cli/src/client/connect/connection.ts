@@ -1,10 +1,10 @@
 /** Connects a command to a broker, and reads the broker's state. */
 
 import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
-import { INSPECT_READERS, type InspectReplies, isOlderThan } from '@reelhost/protocol/internal';
+import { INSPECT_READERS, type InspectReplies } from '@reelhost/protocol/internal';
 import { BrokerClient, BrokerError, type ClientOptions, type InspectQuery } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../../exit-codes.js';
-import { olderHostError } from './older-host.js';
+import { lacksCurrentRelease, missingFeatureError } from './older-host.js';
 
 /**
  * Connects to a broker. `command` names the client in the broker's log, and decides who counts as the submitter of its
@@ -20,14 +20,15 @@ export function codeOf(error: unknown): string | undefined {
   return error instanceof BrokerError ? error.code : undefined;
 }
 
-/** Whether the broker is older than 0.3.0. Such a broker may still be running after an upgrade. */
-export function isEarlierRelease({ terms }: BrokerClient): boolean {
-  return isOlderThan(terms.brokerVersion, '0.3');
-}
-
-/** Rejects a broker before 0.4.0, which would ignore or not know `feature`. @throws CommandError unhealthy */
-export function requireCurrentRelease({ terms }: BrokerClient, feature: string): void {
-  if (isOlderThan(terms.brokerVersion, '0.4')) throw olderHostError(feature);
+/**
+ * Rejects a host of the previous release, which would ignore or not know `feature`. Call it before anything changes.
+ * @param feature a flag or a singular noun phrase, such as "changing a priority"
+ * @throws CommandError unhealthy, also if the broker is not reelhost's
+ */
+export function requireCurrentRelease({ terms }: Pick<BrokerClient, 'terms'>, feature: string): void {
+  const running = terms.brokerVersion;
+  if (running === undefined) throw new CommandError(ExitCode.unhealthy, `${feature} needs a reelhost broker`);
+  if (lacksCurrentRelease(running)) throw missingFeatureError(running, feature);
 }
 
 /**

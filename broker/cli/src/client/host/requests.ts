@@ -24,7 +24,7 @@ import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import { hasChanged } from '../../config/config-source.js';
 import { CommandError, ExitCode, type ExitCodeValue } from '../../exit-codes.js';
 import { NOTE_AFTER_MS, noteBrokerWait } from '../connect/next-broker.js';
-import { olderHostError } from '../connect/older-host.js';
+import { HostTooOld } from '../connect/older-host.js';
 import type { UpLog } from '../state-dir/host-log.js';
 import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../state-dir/status-file.js';
 import type { Patience } from './patience.js';
@@ -64,9 +64,7 @@ export async function askUp(
   withinMs = REPLY_WITHIN_MS,
 ): Promise<UpChanges> {
   // An `up` whose status file lacks `stopping` is too old to take requests, and SIGUSR2 would kill it.
-  if (up.stopping === undefined) {
-    throw olderHostError('this command');
-  }
+  if (up.stopping === undefined) throw new HostTooOld();
   const file = send(stateDir, up, request);
   try {
     for (const until = Date.now() + withinMs; Date.now() < until; await wait(POLL_MS)) {

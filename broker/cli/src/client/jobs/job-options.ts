@@ -1,12 +1,10 @@
 /** Turns the flags that commands share into the options of a job. */
 
 import { MAX_JOB_TIMEOUT_MS, MAX_JOB_TIMEOUT_MS_EXTENSION } from '@reelhost/protocol';
-import { isOlderThan, type JobLabels, labelsOf, MAX_JOB_NAME_BYTES } from '@reelhost/protocol/internal';
+import { type JobLabels, labelsOf, MAX_JOB_NAME_BYTES } from '@reelhost/protocol/internal';
 import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { formatDuration } from '../../terminal/amounts.js';
-import { isEarlierRelease } from '../connect/connection.js';
-import { olderHostError } from '../connect/older-host.js';
 import { findJobs, singleJobIds } from './job-ids.js';
 
 /** The flags that set a job's options. Durations are in milliseconds. */
@@ -27,16 +25,14 @@ export interface JobFlags extends JobLabels {
 
 export type JobOptions = Omit<EnqueueRequest, 'task' | 'args'>;
 
-/** What a task's program inherits from this command. Brokers before 0.3.0 refuse the option `umask`. */
-export function submitter(client: BrokerClient): Pick<JobOptions, 'cwd' | 'umask'> {
-  return { cwd: process.cwd(), umask: isEarlierRelease(client) ? undefined : process.umask() };
+/** What a task's program inherits from this command. */
+export function submitter(): Pick<JobOptions, 'cwd' | 'umask'> {
+  return { cwd: process.cwd(), umask: process.umask() };
 }
 
 /** @throws CommandError usage for an id of `--after` that names no job or several, and for too long a timeout */
 export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise<JobOptions> {
   const { priority, runIf, uses, exclusive, retries, queue, delay } = flags;
-  if (runIf !== undefined && runIf !== 'success' && isEarlierRelease(client))
-    throw olderHostError('--run-if', ExitCode.usage);
   const after = flags.after && singleJobIds(await findJobs(client, flags.after));
   const start = typeof delay === 'number' ? { delayMs: delay } : { runAt: (flags.at ?? delay)?.getTime() };
   return {
@@ -52,14 +48,6 @@ export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise
     timeoutMs: timeoutOf(client, flags.timeout),
     ...start,
   };
-}
-
-/**
- * Returns the name that a watch or a schedule gives its jobs, or undefined for a broker before 0.5.0, which accepts no
- * names.
- */
-export function nameIfSupported({ terms }: BrokerClient, name: string | undefined): string | undefined {
-  return isOlderThan(terms.brokerVersion, '0.5') ? undefined : name;
 }
 
 /** Replaces unprintable characters and shortens the name, so that its text cannot make the broker reject the job. */
@@ -78,11 +66,8 @@ export function timeoutOf(client: BrokerClient, timeout: number | undefined): nu
   const maxMs = client.terms.maxTimeoutMs ?? MAX_JOB_TIMEOUT_MS;
   if (timeout === undefined) return maxMs;
   const wanted = Math.min(timeout, MAX_JOB_TIMEOUT_MS_EXTENSION);
-  // Let a broker before 0.3.0 check a finite timeout itself, because it does not report its limit, and its owner may
-  // have raised that limit.
-  if (wanted <= maxMs || (isEarlierRelease(client) && Number.isFinite(timeout))) return wanted;
+  if (wanted <= maxMs) return wanted;
   const limit = formatDuration(maxMs);
-  if (isEarlierRelease(client)) throw olderHostError(`a --timeout of more than ${limit}`, ExitCode.usage);
   throw new CommandError(
     ExitCode.usage,
     `--timeout: this host allows at most ${limit}; see max_timeout_ms in [broker] args`,

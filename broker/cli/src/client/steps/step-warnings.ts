@@ -11,7 +11,7 @@ import type { JobView } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { count } from '../../terminal/amounts.js';
 import { plain } from '../../terminal/terminal.js';
-import { codeOf, inspect } from '../connect/connection.js';
+import { inspect } from '../connect/connection.js';
 import { inBatches } from '../jobs/history.js';
 import { shortId } from '../jobs/job-ids.js';
 import { stepName } from '../jobs/job-names.js';
@@ -62,14 +62,8 @@ export function executorWarnings(
 /** Returns the ids of the jobs that have steps. It queries many jobs at once, to avoid one query per job. */
 async function withSteps(client: BrokerClient, ids: readonly string[]): Promise<readonly string[]> {
   const found: string[] = [];
-  try {
-    for (let at = 0; at < ids.length; at += MAX_WATCHED_JOBS)
-      found.push(...(await inspect(client, 'with_steps', { jobIds: ids.slice(at, at + MAX_WATCHED_JOBS) })).data);
-  } catch (error) {
-    // A broker before 0.7.0 does not support this query, so any job may have steps.
-    if (codeOf(error) === 'invalid_inspect') return ids;
-    throw error;
-  }
+  for (let at = 0; at < ids.length; at += MAX_WATCHED_JOBS)
+    found.push(...(await inspect(client, 'with_steps', { jobIds: ids.slice(at, at + MAX_WATCHED_JOBS) })).data);
   return found;
 }
 

@@ -25,8 +25,8 @@ export async function readStepViews(client: Broker, root: string): Promise<JobVi
   try {
     for await (const page of inspectPages(client, 'steps', { id: root, limit: PAGE })) all.push(...page);
   } catch (error) {
-    // Ignore the errors of a broker before 0.5.0, which has no steps, and of one that has just removed the job.
-    if (!['invalid_inspect', 'not_found', 'job_expired'].includes(codeOf(error) ?? '')) throw error;
+    // The broker may just have removed the job.
+    if (!['not_found', 'job_expired'].includes(codeOf(error) ?? '')) throw error;
   }
   return all;
 }
