@@ -149,8 +149,7 @@ export async function serveLocked(
       privacy === true || (privacy === 'auto' && lacksLookup) ? PRIVATE_MODE : options.socketMode,
       settings.maxConnections + LEAVING_CONNECTIONS,
       (socket, foreignTest) => {
-        const serve = (isForeign: boolean, isUnidentified = false): void =>
-          driver.accept(socket.resume(), executorSocket, isForeign, isUnidentified);
+        const serve = (isForeign: boolean): void => driver.accept(socket.resume(), executorSocket, isForeign);
         if (foreignTest === undefined) serve(false);
         else lookups.identify(socket, foreignTest, serve);
       },

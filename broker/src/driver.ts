@@ -151,17 +151,16 @@ export class Driver {
 
   /**
    * Starts serving a new connection. `path` is set if the peer connected to an executor's dedicated socket, and not to
-   * the main one. `isForeign` says that the peer counts as another user, and `isUnidentified` that a failed lookup is
-   * the reason.
+   * the main one. `isForeign` says that the peer counts as another user.
    */
-  accept(socket: Socket, path?: string, isForeign = false, isUnidentified = false): void {
+  accept(socket: Socket, path?: string, isForeign = false): void {
     const id = this.#nextConnection++;
     const connection: Connection = new Connection(id, socket, this.parts.settings, () => {
       this.#guard(() => this.#release());
       this.#effects.giveReceipt(connection);
     });
     this.#connections.set(id, connection);
-    this.take({ kind: 'connected', from: id, socket: path, isForeign, isUnidentified });
+    this.take({ kind: 'connected', from: id, socket: path, isForeign });
     socket.on('data', (chunk: Buffer) => this.#guard(() => this.#received(connection, chunk)));
     socket.on('error', () => undefined);
     socket.on('close', () => {

@@ -48,7 +48,7 @@ export function hostProcesses(): Processes {
       const [start, bootPrefix = ''] = mark.split('.');
       if ((process.platform === 'linux' && !isProcOurs) || !boot.startsWith(bootPrefix)) return false;
       // Built-in executors mark the programs that they start with `REELHOST_CHILD`, which has the executor's pid and
-      // start time. Release 0.2.0 already did so.
+      // start time.
       if (processesWithVariable('REELHOST_CHILD', `${pid}:${start}:`).length > 0) return true;
       return instanceId !== null && processesWithVariable('REELHOST_OWNER', `${instanceId}:`).length > 0;
     }),

@@ -21,12 +21,8 @@ type Dependency struct {
 	runner *runner
 }
 
-// After returns the jobs of JobOptions.After, in that order. It fails if the broker is older than 0.3.0.
+// After returns the jobs of JobOptions.After, in that order. The error is always nil.
 func (j *Job) After() ([]Dependency, error) {
-	if j.isAfterUnknown {
-		text := "this broker does not pass on the results of dependencies; upgrade it to 0.3.0"
-		return nil, &TaskError{Type: "unsupported_op", Message: text, Final: true}
-	}
 	after := make([]Dependency, len(j.after))
 	for at, sent := range j.after {
 		after[at] = Dependency{sent.JobID, sent.State, sent.Failed, sent.Skipped, sent, j.runner}

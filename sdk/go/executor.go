@@ -340,7 +340,6 @@ func (r *runner) job(order *core.Order, terms core.Terms) *Job {
 		runner:    r,
 		after:     order.After,
 	}
-	job.isAfterUnknown = order.After == nil && terms.Extension && order.SessionID == ""
 	if r.hostLog != nil {
 		job.Log = r.hostLog.With("jobId", order.JobID)
 	}

@@ -39,8 +39,7 @@ type Job struct {
 	stopped   <-chan struct{}
 	notes     programNotes
 
-	after          []core.Dependency
-	isAfterUnknown bool
+	after []core.Dependency
 
 	mu        sync.Mutex
 	progress  progress

@@ -17,7 +17,7 @@ import (
 	"reelhost/internal/core"
 )
 
-// NoTimeout is the Timeout of a job that may run for any time. It needs a broker from 0.3.0 on.
+// NoTimeout is the Timeout of a job that may run for any time.
 const NoTimeout = 100 * 365 * 24 * time.Hour
 
 // JobOptions are those of Client.Enqueue.
@@ -50,7 +50,7 @@ type JobOptions struct {
 	Cwd string
 	// Umask is that of a command task's program. Nil leaves it to the executor.
 	Umask *int
-	// Name is what lists and notifications call the job. It and the following options need a broker from 0.5.0 on.
+	// Name is what lists and notifications call the job.
 	Name string
 	// Parent and Step make the job a named step of a running job; a handler passes its Job.ID. When the parent runs
 	// again, it gets the job that has succeeded under that name.

@@ -271,7 +271,7 @@ export function result(core: Core, peer: Peer, request: RequestOf<'result'>): vo
       return refuse(core, peer, request, 'task_failed', error?.message || 'the task failed', errorField(error));
     }
     case 'cancelled': {
-      // Our released SDKs know only `job_cancelled`, and Tay's clients only `task_cancelled`.
+      // The extension calls this error `job_cancelled`, but Tay's clients know only `task_cancelled`.
       const code = peer.extension ? 'job_cancelled' : 'task_cancelled';
       return refuse(core, peer, request, code, 'the job was cancelled', errorField(job.error));
     }

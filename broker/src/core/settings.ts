@@ -202,9 +202,9 @@ export function settingsOf(
 ): Settings | string {
   const given = KEYS.map((key) => [key, named[key] ?? LIMITS[key].value]);
   const values = Object.fromEntries(given) as Record<LimitKey, number>;
-  // Up to 0.2.0 `max_timeout_ms` applied to all connections, and operators rely on that.
+  // A configuration that sets only `max_timeout_ms` limits all connections with it.
   values.extensionMaxTimeoutMs = named.extensionMaxTimeoutMs ?? named.maxTimeoutMs ?? values.extensionMaxTimeoutMs;
-  // Up to 0.5.0 `max_output_bytes` also limited the output of steps, so this default is never lower than it.
+  // A configuration that raises only `max_output_bytes` raises the limit for the output of steps too.
   values.maxStepOutputBytes = named.maxStepOutputBytes ?? Math.max(values.maxStepOutputBytes, values.maxOutputBytes);
   for (const [inner, outer, margin] of NESTED_LIMITS) {
     if (values[inner] + margin <= values[outer]) continue;

@@ -39,7 +39,6 @@ export type Input =
       readonly from: ConnectionId;
       readonly socket?: string | undefined;
       readonly isForeign: boolean;
-      readonly isUnidentified?: boolean;
     }
   | { readonly kind: 'closed'; readonly from: ConnectionId }
   /** An executor has not answered a `ping` in time; it was last seen `silentMs` ago. */
@@ -131,7 +130,7 @@ export class Engine {
     if (backMs > CLOCK_STEP_MS) clockSetBack(core);
     switch (input.kind) {
       case 'connected':
-        return peerConnected(core, input.from, input.socket ?? null, input.isForeign, input.isUnidentified);
+        return peerConnected(core, input.from, input.socket ?? null, input.isForeign);
       case 'gateChanged':
         return readGate(core);
       case 'sessionUnpinned':

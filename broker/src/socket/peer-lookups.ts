@@ -17,7 +17,7 @@ interface Waiter {
   readonly socket: Socket;
   readonly timer: NodeJS.Timeout;
   readonly foreignTest: ForeignTest;
-  readonly onKnown: (isForeign: boolean, isUnidentified: boolean) => void;
+  readonly onKnown: (isForeign: boolean) => void;
 }
 
 /**
@@ -84,7 +84,7 @@ export class PeerLookups {
       this.log.warn({ event: 'peer.unidentified', reason: `${problem}; the peer counts as another user` });
     this.#problem = problem;
     if (this.#isClosed || socket.destroyed) socket.destroy();
-    else onKnown(isForeign, problem !== undefined);
+    else onKnown(isForeign);
     await ended;
     this.#running--;
     this.#startLookups();

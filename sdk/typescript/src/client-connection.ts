@@ -4,7 +4,6 @@
  */
 
 import { type Envelope, EXTENSION, encode, type MessageFields, type Push, readPush } from '@reelhost/protocol';
-import { isOlderThan } from '@reelhost/protocol/internal';
 import { LINK_TIMING } from './core/link-machine.js';
 import type { Outgoing } from './core/outbox.js';
 import { type RequestEffect, type RequestKind, RequestTable } from './core/request-table.js';
@@ -168,18 +167,6 @@ export class ClientConnection implements LinkOwner {
   requireExtension(what: string): void {
     if (!this.isUp || this.terms.extension) return;
     throw new BrokerError('not_supported', `the broker does not speak ${EXTENSION}, which is needed for ${what}`);
-  }
-
-  /** @throws BrokerError `not_supported` when the present broker is older than 0.5.0 */
-  requireSteps(what: string): void {
-    this.requireExtension(what);
-    const { brokerVersion = '' } = this.terms;
-    // Accept version 0.0.0, which the conformance suite's scripted broker reports.
-    if (!this.isUp || brokerVersion === '0.0.0' || !isOlderThan(brokerVersion, '0.5')) return;
-    throw new BrokerError(
-      'not_supported',
-      `${what} need a broker from 0.5.0 on, and the running one is ${brokerVersion}; restart the host after an upgrade`,
-    );
   }
 
   /** From now on the connection keeps the process alive only while a request awaits its reply. */

@@ -15,7 +15,7 @@ export interface JobTerms extends JobLabels {
   readonly exclusive?: boolean | undefined;
   /** The absolute directory to which relative paths in `args` refer. A command task runs there. */
   readonly cwd?: string | undefined;
-  /** The umask of a command task's program; default: its executor's. Needs a broker from 0.3.0 on. */
+  /** The umask of a command task's program; default: its executor's. */
   readonly umask?: number | undefined;
 }
 
@@ -28,14 +28,12 @@ export interface EnqueueRequest extends JobTerms {
   readonly after?: readonly string[] | undefined;
   /**
    * Lets a cleanup job run after a failure. With `always` it runs once all jobs of `after` have ended. With `failure`
-   * it runs only if one of them has failed or was cancelled, and otherwise completes with `{ skipped: true }`. Needs a
-   * broker from 0.3.0 on.
+   * it runs only if one of them has failed or was cancelled, and otherwise completes with `{ skipped: true }`.
    */
   readonly runIf?: 'success' | 'failure' | 'always' | undefined;
   /**
    * The id of a running job, of which the new job becomes a step. A handler passes its `job.jobId`. When the parent
-   * runs again, `enqueue` returns the job that has already succeeded under the same `step`. Needs a broker from 0.5.0
-   * on.
+   * runs again, `enqueue` returns the job that has already succeeded under the same `step`.
    */
   readonly parent?: string | undefined;
   /** The step's name. One attempt of `parent` can use a name once. */
@@ -86,10 +84,7 @@ export interface ScheduleRequest extends JobTerms {
    * next match. It cannot be combined with `delayMs`.
    */
   readonly startAt?: number | undefined;
-  /**
-   * Keeps the time of the next firing, if this schedule replaces one with the same interval or cron times. A broker
-   * before 0.7.0 ignores it.
-   */
+  /** Keeps the time of the next firing, if this schedule replaces one with the same interval or cron times. */
   readonly keepTimes?: boolean | undefined;
   readonly declarationId?: string | undefined;
   readonly retries?: number | undefined;

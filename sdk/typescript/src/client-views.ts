@@ -62,7 +62,7 @@ export interface RegisteredTask {
   readonly attributes: JsonObject;
   readonly sessions: 'host' | 'pinned';
   readonly ops?: readonly string[];
-  /** Every job of the task may run again after an interruption. A broker before 0.6.0 omits this field. */
+  /** Every job of the task may run again after an interruption. */
   readonly idempotent?: true;
 }
 

@@ -57,18 +57,17 @@ export interface ClientOptions {
   /**
    * The id of the running job that waits for the jobs that this client watches. The watched jobs then start even during
    * a pause or a stop that lets the running job finish. If the wait can never end, inspecting the watched job shows why
-   * in `waiting.endless`. A broker before 0.5.0 ignores this option.
+   * in `waiting.endless`.
    */
   readonly withinJob?: string | undefined;
   /**
    * Declares that the job `withinJob` waits only for a limited time, so that the broker never reports its wait in
-   * `waiting.endless`. A broker before 0.7.0 ignores this option.
+   * `waiting.endless`.
    */
   readonly timedWait?: boolean | undefined;
   /**
    * If true, a pause or a stop holds the watched jobs back, although the job `withinJob` waits for them. The exception
-   * is `stop --drain`, which still starts those that `withinJob` has submitted itself. A broker before 0.8.0 ignores
-   * this option.
+   * is `stop --drain`, which still starts those that `withinJob` has submitted itself.
    */
   readonly passiveWait?: boolean | undefined;
   /**
@@ -78,7 +77,7 @@ export interface ClientOptions {
   readonly fromJob?: string | undefined;
   /**
    * The pid of the client's parent process, if that is a shell within the job `withinJob`. The broker uses it to
-   * recognise a step that a script runs as a background server. A broker before 0.8.0 ignores this option.
+   * recognise a step that a script runs as a background server.
    */
   readonly shellPid?: number | undefined;
   /**
@@ -101,14 +100,11 @@ export interface InspectQuery {
   readonly limit?: number | undefined;
   readonly cursor?: string | undefined;
   readonly state?: string | undefined;
-  /** Only jobs of these tasks. A broker before 0.3.0 lists all. */
+  /** Only jobs of these tasks. */
   readonly tasks?: readonly string[] | undefined;
-  /** Leaves out steps and other parts of jobs. A broker before 0.5.0 lists all. */
+  /** Leaves out steps and other parts of jobs. */
   readonly topLevel?: boolean | undefined;
-  /**
-   * For `inspect('with_steps')`, which returns those of these jobs that have recorded steps. A broker before 0.7.0
-   * refuses that request.
-   */
+  /** For `inspect('with_steps')`, which returns those of these jobs that have recorded steps. */
   readonly jobIds?: readonly string[] | undefined;
 }
 
@@ -143,7 +139,7 @@ export interface HoldRequest {
   /**
    * The client's own waiting requests for the resources, as distinct positive integers, oldest first. Each number keeps
    * its position in the broker's queue for as long as `hold` calls list it. The reply's `state` applies to the first
-   * number. Brokers before 0.5.0 ignore this field, so set `waits` too.
+   * number.
    */
   readonly waiters?: readonly number[];
 }
@@ -231,7 +227,7 @@ export class BrokerClient implements ConnectionOwner {
     if (request.sessionId !== undefined || request.secrets !== undefined) {
       this.#connection.requireExtension('sessions and secrets');
     }
-    if ((request.name ?? request.step) !== undefined) this.#connection.requireSteps(STEPS);
+    if ((request.name ?? request.step) !== undefined) this.#connection.requireExtension(STEPS);
     if (hasTerms(request)) this.#connection.requireExtension(TERMS);
     const known = this.#jobs.has(jobId);
     const watched = this.#jobs.watched(jobId);
@@ -289,9 +285,9 @@ export class BrokerClient implements ConnectionOwner {
   /**
    * Cancels a job.
    * - With `waitMs`, the reply waits for the executor to end the job.
-   * - With `ifWaiting`, a broker from 0.3.0 on refuses to cancel a running job.
-   * - `undelivered` reports that `jobId` is a step whose output this client cannot pass on to the job `withinJob`. A
-   *   broker from 0.7.0 on then does not let the current attempt of `withinJob` succeed.
+   * - With `ifWaiting`, the broker refuses to cancel a running job.
+   * - `undelivered` reports that `jobId` is a step whose output this client cannot pass on to the job `withinJob`. The
+   *   broker then does not let the current attempt of `withinJob` succeed.
    * - `step` names such a step if it could not be enqueued, and so has no job. The attempt can then still succeed if it
    *   enqueues that step later.
    * @throws BrokerError `cancel_rejected` …
@@ -330,8 +326,7 @@ export class BrokerClient implements ConnectionOwner {
 
   /**
    * Changes the priority of a waiting job, or of a running one that has steps.
-   * @throws BrokerError `priority_rejected` with the reason `running` or `finished`, `not_found`; `unknown_message` from
-   * a broker before 0.3.0
+   * @throws BrokerError `priority_rejected` with the reason `running` or `finished`, `not_found`
    */
   async setPriority(jobId: string, priority: number): Promise<void> {
     await this.#extended('set_priority', { job_id: jobId, priority });
@@ -339,7 +334,7 @@ export class BrokerClient implements ConnectionOwner {
 
   /**
    * Removes a finished job with its result and output. Its id stays used: a repeated `enqueue` gets `job_expired`.
-   * @throws BrokerError `remove_rejected` with a reason, `not_found`; `unknown_message` from a broker before 0.4.0
+   * @throws BrokerError `remove_rejected` with a reason, `not_found`
    */
   async remove(jobId: string): Promise<void> {
     await this.#extended('remove', { job_id: jobId });
@@ -348,8 +343,7 @@ export class BrokerClient implements ConnectionOwner {
   /**
    * Queues one job of a schedule now, and returns its id. Repeating the call with the same `submissionId` returns the
    * same job.
-   * @throws BrokerError `run_rejected` with a reason, `schedule_not_found`; `unknown_message` from a broker before
-   * 0.15.0
+   * @throws BrokerError `run_rejected` with a reason, `schedule_not_found`
    * @internal
    */
   async [RUN_SCHEDULE](scheduleId: string, submissionId: string): Promise<string> {
@@ -361,8 +355,7 @@ export class BrokerClient implements ConnectionOwner {
    * For supervisors: notifies `listener` of the jobs that end from `since` on, in UTC ms. Call it again after a
    * reconnect.
    * @param missedSince also reports the jobs that the journal shows as ended since this time, whereas `since` covers
-   * only those in the broker's memory. A broker before 0.5.0 ignores it
-   * @throws BrokerError `unknown_message` from a broker before 0.4.0
+   * only those in the broker's memory
    */
   async watchEnds(since: number, listener: (ended: EndedJobs) => void, missedSince?: number): Promise<void> {
     this.#onEnds = listener;
@@ -391,7 +384,6 @@ export class BrokerClient implements ConnectionOwner {
    * Holds resources for work that is not a job, or extends the hold. The call never waits for the resources. The state
    * `wanted` means that this client still holds them, but a job waits for them. After a reconnect, call `hold` or
    * `release` again.
-   * @throws BrokerError `unknown_message` from a broker before 0.3.0
    */
   async hold(request: HoldRequest): Promise<HoldReply> {
     const { id, name, uses, units, timeoutMs, waits, waiters } = request;
@@ -457,7 +449,7 @@ export class BrokerClient implements ConnectionOwner {
 
   /** Creates a schedule, or replaces the one with the same `declarationId`. @throws BrokerError */
   async schedule(request: ScheduleRequest): Promise<ScheduleInfo> {
-    if (request.name !== undefined) this.#connection.requireSteps(STEPS);
+    if (request.name !== undefined) this.#connection.requireExtension(STEPS);
     if (hasTerms(request)) this.#connection.requireExtension(TERMS);
     const repeatable = request.declarationId !== undefined;
     return readScheduleInfo(await this.#connection.request('schedule', scheduleFields(request), { repeatable }));

@@ -8,7 +8,6 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { guardEnvironment } from './own-process.js';
-import { type ShellGuard, startGuard } from './shell-guard.js';
 
 /**
  * The guard's program, which reads the lines `+GROUP MARKER` and `-GROUP`. It is a string, so that it also works in a
@@ -97,28 +96,4 @@ export function createProgramGuard(...sweeper: readonly string[]): ProgramGuard 
       return child !== undefined;
     },
   };
-}
-
-const guards = new Map<number, ShellGuard>();
-
-/** Calls `launch`, which spawns the leader of a process group, and guards that group from then on. */
-export function guardGroup(launch: () => ChildProcess): ChildProcess {
-  const guard = startGuard('');
-  let child: ChildProcess | undefined;
-  try {
-    child = launch();
-    return child;
-  } finally {
-    if (child?.pid === undefined) guard.stop();
-    else {
-      guard.watch(child.pid, false);
-      guards.set(child.pid, guard);
-    }
-  }
-}
-
-/** Stops the guard of a process group that has ended. */
-export function releaseGroup(group: number): void {
-  guards.get(group)?.stop();
-  guards.delete(group);
 }

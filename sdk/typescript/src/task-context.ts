@@ -25,7 +25,7 @@ export interface TaskContext {
   readonly task: string;
   /** The number of this attempt, counted from 1. It is always 1 with a broker without the extension. */
   readonly attempt: number;
-  /** The job's priority when it started. Undefined for 0, and from a broker before 0.7.0. */
+  /** The job's priority when it started. Undefined for 0. */
   readonly priority?: number | undefined;
   /** The submitter's working directory, if it sent one. Resolve relative paths in the arguments against it. */
   readonly cwd?: string | undefined;
@@ -45,10 +45,7 @@ export interface TaskContext {
   readonly isForeign?: boolean | undefined;
   /** The units that the job holds, for each resource that names its units: `{ gpu: ['1'] }`. */
   readonly units?: Readonly<Record<string, readonly string[]>> | undefined;
-  /**
-   * The job's dependencies, in the order in which its submitter listed them in the option `after`.
-   * @throws TaskError if the broker is older than 0.3.0
-   */
+  /** The job's dependencies, in the order in which its submitter listed them in the option `after`. */
   readonly after?: readonly Dependency[] | undefined;
   readonly log: JobLog;
   readonly sessionId?: string;
@@ -120,10 +117,6 @@ export function taskContext(source: ContextSource): TaskContext {
     isForeign: order.foreign,
     units: order.units ?? {},
     get after(): readonly Dependency[] {
-      if (order.after === undefined && terms.extension && sessionId === undefined) {
-        const text = 'this broker does not pass on the results of dependencies; upgrade it to 0.3.0';
-        throw new TaskError('unsupported_op', text, { final: true });
-      }
       return (order.after ?? []).map((view) => dependencyOf(view, (jobId) => fetchOutcome(jobId, signal())));
     },
     log: {

@@ -30,7 +30,7 @@ export class ProgressLine {
 
   /** Shows a progress report. In the stages `paused` and `waiting`, `detail` is the reason. */
   show(percent: number | undefined, detail: string | undefined, reported?: string, fields: ReportedFacts = {}): void {
-    if (outageIn({ ...fields, detail }) !== undefined) return this.note(FOR_GATEWAY, FOR_GATEWAY);
+    if (outageIn(fields) !== undefined) return this.note(FOR_GATEWAY, FOR_GATEWAY);
     if (reported === 'waiting' && detail !== undefined) return this.note(withShortIds(detail), withoutFigures(detail));
     const isPaused = reported === 'paused';
     const stage = isPaused || reported === 'resumed' ? reported : null;

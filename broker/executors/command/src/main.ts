@@ -36,7 +36,7 @@ export async function run(argv: readonly string[]): Promise<number> {
   });
 }
 
-/** Runs the check of `reelhost doctor` for a task with a sandbox. It is not part of the compatibility promise. */
+/** Runs the check of `reelhost doctor` for a task with a sandbox. */
 export async function checkSandbox(
   argv: readonly string[],
   env: Readonly<Record<string, string>>,

@@ -15,7 +15,7 @@ import { mayPin } from './pinned-sources.js';
 
 /**
  * The largest `timeout_ms` that is sent to an executor with the protocol extension `reelhost.1`. It fits a 32-bit
- * timer. An executor built with release 0.2.0 of the Python SDK would lose its connection over a longer timeout.
+ * timer, so that an executor can pass it to its language's timer unchanged.
  */
 const MAX_SENT_TIMEOUT_MS = 24 * 86_400_000;
 

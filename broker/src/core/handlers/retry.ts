@@ -31,8 +31,8 @@ export function retryJob(core: Core, peer: Peer, request: RequestOf<'retry'>): v
   if (fault !== null) return refuse(core, peer, request, 'retry_rejected', fault.text, `,"reason":"${fault.reason}"`);
   if (refuseNewWork(core, peer, request, true)) return;
   const jobWithOrder = peer.isForeign ? firstWithOrder(core, old) : undefined;
-  // The owner's CLI of 0.3.0 uses the shared socket, so it may look like another user. It proves that it acts for the
-  // owner by writing a file, which `takeClaim` consumes.
+  // The owner looks like another user on the shared socket if the lookup of the user fails. The CLI then proves that
+  // it acts for the owner by writing a file, which `takeClaim` consumes.
   if (jobWithOrder !== undefined && !core.world.takeClaim(id)) {
     const text = jobWithOrder === id ? OWNER_ONLY : `job ${jobWithOrder} of the owner depends on it, so ${OWNER_ONLY}`;
     return refuse(core, peer, request, 'retry_rejected', text, ',"reason":"owner_only"');

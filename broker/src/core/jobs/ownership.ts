@@ -43,19 +43,16 @@ export function outcomeErrorFor(peer: Peer, { error, definition }: Job): JobErro
 }
 
 /**
- * Whether a user other than the owner submits the job. The owner's CLI of 0.3.0 uses the shared socket, so it may look
- * like another user. It proves ownership by writing a file for the job's order, which `takeClaim` consumes.
+ * Whether a user other than the owner submits the job. The owner looks like another user on the shared socket if the
+ * lookup of the user fails. The CLI then proves ownership by a file for the job's order, which `takeClaim` consumes.
  */
 export function isForeignSubmitter(core: Core, peer: Peer, jobId: string): boolean {
   return peer.isForeign && !(hasCommandOrder(jobId) && core.world.takeClaim(jobId));
 }
 
-/**
- * Whether a new job of another user would run the owner's encode, whose order can outlast its job in the journal. An
- * unidentified peer is exempt, because the owner's CLI of 0.3.0 uses the shared socket and writes no claim for `run`.
- */
+/** Whether a new job of another user would run the owner's encode, whose order can outlast its job in the journal. */
 export function takesOwnersEncode(core: Core, peer: Peer, task: string, jobId: string): boolean {
-  return peer.isForeign && !peer.isUnidentified && task === LOCAL_RUN_TASK && core.world.hasEncodeOrder(jobId);
+  return peer.isForeign && task === LOCAL_RUN_TASK && core.world.hasEncodeOrder(jobId);
 }
 
 /**

@@ -145,14 +145,12 @@ export class Peer {
    * - `connectedAt`: monotonic ms
    * - `socket`: the executor's own socket, or null for the main socket
    * - `isForeign`: the peer came through a shared socket, and was not identified as the host's owner
-   * - `isUnidentified`: the peer is foreign because the lookup of its user has failed, so it may be the owner
    */
   constructor(
     readonly id: ConnectionId,
     readonly connectedAt: number,
     readonly socket: string | null,
     readonly isForeign: boolean,
-    readonly isUnidentified: boolean = false,
   ) {
     this.workedAt = connectedAt;
   }

@@ -277,8 +277,7 @@ export function reportProgress(core: Core, peer: Peer, request: RequestOf<'progr
  * Whether a progress message says that the job is suspended. The stage `paused` alone does not prove that, because
  * executors choose their own stage names. So the message must also set `held`, which pauses the job's timeout.
  *
- * A session's job on a paused host is an exception, because executors up to 0.5.0 omit `held` when a `[guest]` rule
- * suspends such a job.
+ * A session's job on a paused host is an exception, because the local protocol lets its executor omit `held`.
  */
 function saysSuspended(core: Core, { job }: Execution, { progress }: RequestOf<'progress'>): boolean {
   return (

@@ -65,7 +65,7 @@ export function requestStep(core: Core, peer: Peer, request: Enqueue, id: string
     sameArgs(core, old, request.args.text);
   if (!isSame) {
     if (hasFailed(old)) return { ...newStep, old };
-    // Log this as an error, so that no `log_level` hides it. `watch --retry` of 0.8.0 and earlier reads the event.
+    // Log this as an error, so that no `log_level` hides it.
     log(core, 'error', 'step.changed', { jobId: root, step: record.path });
     recordRefusal(core, earlier, 'changed');
     return refusal('changed', `${stepTitle(terms)} has already succeeded with other arguments`);

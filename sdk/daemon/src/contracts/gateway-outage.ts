@@ -11,12 +11,6 @@ export interface GatewayOutage {
 }
 
 const MAX_WHY_CHARS = 120;
-/**
- * Matches the `detail` text of an outage report. It is the fallback for the field `outage`, which executors up to 0.8.0
- * do not send, and brokers up to 0.8.0 do not pass on.
- */
-const OLDER_DETAIL =
-  /^waiting for the fleet: the gateway is unavailable: (.*) \((\S+), no answer (?:yet|since (\S+))\)$/;
 
 export function outageReport({ gateway, why: error, answeredAt }: GatewayOutage): ProgressReport {
   const why = error.replace(/[^!-~]+/g, ' ').slice(0, MAX_WHY_CHARS);
@@ -29,11 +23,7 @@ export function outageReport({ gateway, why: error, answeredAt }: GatewayOutage)
 }
 
 /** Returns the outage that a progress report describes, or undefined for any other report. */
-export function outageIn(
-  report: (ReportedFacts & { readonly detail?: string | null | undefined }) | null,
-): GatewayOutage | undefined {
-  const { outage, detail } = report ?? {};
-  if (outage !== undefined) return { gateway: outage.gateway, why: outage.why, answeredAt: outage.since };
-  const [, why = '', gateway, since = ''] = OLDER_DETAIL.exec(detail ?? '') ?? [];
-  return gateway === undefined ? undefined : { gateway, why, answeredAt: Date.parse(since) || undefined };
+export function outageIn(report: ReportedFacts | null): GatewayOutage | undefined {
+  const outage = report?.outage;
+  return outage && { gateway: outage.gateway, why: outage.why, answeredAt: outage.since };
 }

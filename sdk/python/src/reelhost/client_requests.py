@@ -124,8 +124,7 @@ class Requests(Generic[H]):
 
         `name` is what lists and notifications call the job. `parent` and `step` make it a named step of a running job;
         a handler passes its `job.id`. When the parent runs again, it gets the job that has succeeded or still runs
-        under that name. `fingerprint` is a digest of whatever defines the step's work besides `task` and `args`. These
-        four need a broker from 0.5.0 on.
+        under that name. `fingerprint` is a digest of whatever defines the step's work besides `task` and `args`.
         """
         submission = id or uuid.uuid4().hex
         job_id = job_id_of(submission)

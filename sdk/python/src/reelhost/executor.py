@@ -280,8 +280,7 @@ class Executor:
         if order.task.startswith("reelbolt."):
             session = _args_of(order).get("session")
             spec = session.get("spec") if isinstance(session, dict) else None
-        may_have_after = core.terms.extension and order.session_id is None
-        after = order.message.fields.get("after", None if may_have_after else ())
+        after = order.message.fields.get("after", ())
         return Job(
             order.job_id,
             order.task,
@@ -290,7 +289,7 @@ class Executor:
             session_id=order.session_id,
             cwd=order.message.fields.get("cwd"),
             units=order.message.fields.get("units"),
-            after=None if after is None else [read_dependency(entry, self._socket) for entry in after],
+            after=[read_dependency(entry, self._socket) for entry in after],
             folder=folder,
             spec=spec if isinstance(spec, dict) else None,
             raw_args=lambda: order.message.raw("args"),

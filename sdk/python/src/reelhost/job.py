@@ -41,7 +41,7 @@ class Job:
         report: Callable[[Mapping[str, Any]], None] = lambda progress: None,
         output: Sink | None = None,
         units: Mapping[str, Sequence[str]] | None = None,
-        after: Sequence[Dependency] | None = (),
+        after: Sequence[Dependency] = (),
     ) -> None:
         self.id = id
         self.task = task
@@ -54,7 +54,8 @@ class Job:
         """The submitter's working directory, if it sent one. Resolve relative paths in the arguments against it."""
         self.units = units or {}
         """The units that the job holds, for each resource that names its units: `{"gpu": ["1"]}`."""
-        self._after = after
+        self.after = after
+        """The jobs of the option `after`, in its order."""
         self.spec = spec or {}
         """What the gateway says about the session. It is empty for a job that is no op."""
         self.reason: Reason | None = None
@@ -95,14 +96,6 @@ class Job:
     def raw_args(self) -> str:
         """The exact JSON text of the arguments."""
         return self._raw_args()
-
-    @property
-    def after(self) -> Sequence[Dependency]:
-        """The jobs of the option `after`, in its order. Raises `TaskError` if the broker is older than 0.3.0."""
-        if self._after is None:
-            text = "this broker does not pass on the results of dependencies; upgrade it to 0.3.0"
-            raise TaskError("unsupported_op", text, final=True)
-        return self._after
 
     @property
     def workspace(self) -> Workspace:

@@ -41,7 +41,7 @@ export async function runOffered(
   const offer = offers.find(({ task }) => TASK_OP_PREFIX + task === order.op);
   if (offer === undefined) throw new TaskError('unsupported_op', 'this host does not offer that task');
   if (args['ownGateway'] !== true || job.isForeign)
-    throw new TaskError('offer_refused', 'this host runs offered tasks only for a reelhost gateway, 0.4.0 or later');
+    throw new TaskError('offer_refused', 'this host runs offered tasks only for a reelhost gateway');
   const request = parseArgs(TaskRequest, order.args);
   const values = allowedValues(offer, request.values);
   const sessionDir = job.sessionDir ?? '';

@@ -15,15 +15,6 @@ it.each([
 });
 
 it.each([
-  ['args.file: Invalid input: expected string, received undefined', '0.7.0'],
-  ['args.out: must be a plain file name', '0.8.0'],
-])("turns an older runner's %j into advice", (detail, release) => {
-  expect(afterRewording(new OpFailed('task.a', 'invalid_args', detail))).toContain(
-    `needs reelhost ${release} or later`,
-  );
-});
-
-it.each([
   ['it was revoked', 'in token: it was revoked'],
   [undefined, 'in token; join as a sender'],
 ])('explains a token that is refused with the detail %j', (detail, text) => {

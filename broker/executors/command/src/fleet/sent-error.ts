@@ -4,15 +4,6 @@ import { EngineError, OpFailed, Refused } from '@reelhost/engine';
 import { fileErrorMessage, fullDiskCode } from '@reelhost/protocol/internal';
 import { TaskError } from '@reelhost/sdk';
 
-/** The message with which a host before 0.7.0 rejects an op without `file`, before it runs anything. */
-const OLD_HOST = 'args.file: Invalid input: expected string, received undefined';
-const UPGRADE = 'a job with inputs, or without a file, needs reelhost 0.7.0 or later there; upgrade that host';
-/**
- * The message with which a host before 0.8.0 rejects a folder as `out`. The message has no other cause, because the
- * sender turns every other `out` into a plain file name.
- */
-const NO_FOLDERS = 'args.out: must be a plain file name';
-const UPGRADE_FOR_FOLDERS = 'an out that ends with a slash needs reelhost 0.8.0 or later there; upgrade that host';
 const TOKEN_ADVICE =
   "join as a sender (reelhost gateway invite --sender NAME), or copy internal-token from the gateway's state directory, or its --internal-token-file";
 
@@ -24,8 +15,7 @@ export function taskErrorOf(cause: unknown, { gateway, tokenFile, maxOutputBytes
   if (cause instanceof OpFailed) {
     const { reason, detail } = cause;
     const limit = reason === 'output_too_large' && namesLimit(detail, maxOutputBytes) ? ' (see max_output_bytes)' : '';
-    const problem = detail.replaceAll(OLD_HOST, UPGRADE).replaceAll(NO_FOLDERS, UPGRADE_FOR_FOLDERS);
-    return new TaskError(reason, `on ${host}: ${problem}${limit}`, { cause });
+    return new TaskError(reason, `on ${host}: ${detail}${limit}`, { cause });
   }
   if (cause instanceof Refused && cause.cause === 401) {
     // If the gateway has explained the refusal, which it does only for a sender's token, show that explanation, because

@@ -64,8 +64,8 @@ export async function runSent(task: SentTask, args: JsonObject, job: TaskContext
   if (error === undefined) return raw(resultJson);
   const { type, message, retryable, details } = error;
   // Add the runner's name only to the error of a command task. The message of any other executor stays unchanged,
-  // because a program may parse it. An older runner sends no `isCommand`, so check the error's type too.
-  const place = isCommand === true || type === 'command_failed' ? `on ${output.host}: ` : '';
+  // because a program may parse it.
+  const place = isCommand === true ? `on ${output.host}: ` : '';
   throw new TaskError(type, place + message, {
     retryable,
     ...(details !== undefined && { details: fieldsOf(details) as JsonObject }),

@@ -15,7 +15,7 @@ export const JOB_TYPE = 'video.compile';
  */
 export const CANNOT_START = '; the task cannot start yet';
 
-/** The value of `out` for the whole folder of outputs. A host before 0.8.0 refuses it. */
+/** The value of `out` for the whole folder of outputs. */
 export const WHOLE_FOLDER = './';
 
 /**
@@ -50,7 +50,7 @@ export const TaskReply = z.object({
   exitCode: z.number(),
   stderrTail: z.string().optional(),
   resultJson: z.string().default('null'),
-  /** True if the result comes from a `[[task]]` and not from an executor. A host before 0.8.0 omits it. */
+  /** True if the result comes from a `[[task]]` and not from an executor. */
   isCommand: z.boolean().optional(),
   error: z
     .object({ type: z.string(), message: z.string(), retryable: z.boolean(), details: z.unknown().optional() })
