@@ -4,9 +4,11 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
 import { Backlog } from './backlog.js';
-import { isRemote, scanFolder, writtenNow } from './folder.js';
+import { isRemote, scanFolder } from './folder.js';
+import { writtenNow } from './writers.js';
 
 vi.mock('./folder.js', { spy: true });
+vi.mock('./writers.js', { spy: true });
 
 const NONE = new Set();
 const inFolder = (name) => join(dir, 'in', name);
@@ -29,6 +31,7 @@ function watch(count) {
     { folder: join(dir, 'in'), out: '', feed: { key: 't' }, options, reporter },
     () => undefined,
   );
+  onTestFinished(() => backlog.close());
   /** Waits for the next poll, and finishes the file that begins then. */
   const poll = async (ms = 2_000) => {
     vi.advanceTimersByTime(ms);

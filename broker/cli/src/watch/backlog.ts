@@ -13,15 +13,17 @@ import { afterTaskFailure, type NextStep } from './after-failure.js';
 import { CurrentJobs } from './current-job.js';
 import { EncodeAttempts } from './encode-attempts.js';
 import type { FileIdentities } from './file-identities.js';
-import { isAsListed, SettleTracker, statFile, type WatchedFile, writtenNow } from './folder.js';
+import { isAsListed, SettleTracker, statFile, type WatchedFile } from './folder.js';
 import { outdatedCheck } from './listing-age.js';
 import { type Edit, type Memo, triesBefore, type WatchMemory } from './memory.js';
 import type { OldResults } from './old-results.js';
 import { stemOf } from './out-names.js';
+import { ReadLeases } from './read-leases.js';
 import { Records } from './records.js';
 import { fingerprintsAfter, outputsOf, resultFingerprints } from './result-fingerprints.js';
 import { cpuWait, ScanPace } from './scan-pace.js';
 import type { Setup } from './setup.js';
+import { writtenNow } from './writers.js';
 
 export type Attempt = Omit<Memo, 'state'>;
 
@@ -69,6 +71,7 @@ export class Backlog {
   #isOutdated: (() => boolean) | undefined;
   #holdsFailedFile = false;
   readonly #pace = new ScanPace();
+  readonly #leases = new ReadLeases();
 
   /** @param hold called after a failure that the file did not cause, to delay the jobs of all files */
   constructor(
@@ -119,9 +122,15 @@ export class Backlog {
     }
     const ready = await this.#choose(running, slots);
     if (ready.length === 0 && this.#isOutdated === undefined) return this.next(running, slots);
+    if (this.#due.size + this.#growing.size === 0) this.close();
     const others = (names: Pick<ReadonlySet<string>, 'size' | 'has'>): number =>
       names.size - [...running].filter((name) => names.has(name)).length;
     return { ready, waiting: others(this.#due) - ready.length, growing: others(this.#growing) };
+  }
+
+  /** Ends the process that `next` starts to find writers. Call this before exiting. */
+  close(): void {
+    this.#leases.close();
   }
 
   /**
@@ -136,7 +145,7 @@ export class Backlog {
       if (!isAsListed(file)) this.#putBack(file);
       else if (!this.#acceptOwnEdit(file)) chosen.push(file);
     }
-    const written = await writtenNow(chosen);
+    const written = await writtenNow(chosen, this.#leases);
     if (written.size === 0) return chosen;
     for (const file of chosen) if (written.has(file.path)) this.#putBack(file);
     return this.#choose(running, slots);
@@ -207,7 +216,7 @@ export class Backlog {
     this.#growing = new Set(open.map(({ name }) => name).filter((name) => !this.#due.has(name)));
     this.#isOutdated = outdatedCheck(found, listedAt);
     const waited = cpuWait();
-    const written = slots > 0 ? await writtenNow(still) : new Set();
+    const written = slots > 0 ? await writtenNow(still, this.#leases) : new Set();
     const waitedMs = waited();
     for (const file of still) if (written.has(file.path)) this.#putBack(file);
     const arrivals = open.filter(

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
 import { Backlog } from './backlog.js';
 import * as listing from './folder.js';
+import * as writers from './writers.js';
 
 const DONE = { state: 'completed', result: {} };
 const failure = (type, retryable = true) => ({ state: 'discarded', error: { type, message: type, retryable } });
@@ -20,7 +21,7 @@ function putFile() {
 }
 
 beforeEach(() => {
-  vi.spyOn(listing, 'writtenNow').mockResolvedValue(new Set());
+  vi.spyOn(writers, 'writtenNow').mockResolvedValue(new Set());
   setShare(false);
   vi.useFakeTimers({ toFake: ['Date', 'performance'] });
   mkdirSync(join(dir, 'in'));

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
 import { Backlog } from './backlog.js';
-import * as listing from './folder.js';
+import * as writers from './writers.js';
 
 const DONE = { state: 'completed', result: null, resultJson: 'null' };
 const FAILED = { state: 'discarded', error: { type: 'command_failed', message: 'no', retryable: false } };
@@ -14,7 +14,7 @@ const saveTimes = (times: number) => (name: string) => times-- > 0 && save(name)
 
 beforeEach(() => {
   // No file stays open here, and to ask every process is slow.
-  vi.spyOn(listing, 'writtenNow').mockResolvedValue(new Set());
+  vi.spyOn(writers, 'writtenNow').mockResolvedValue(new Set());
   vi.useFakeTimers({ toFake: ['Date', 'performance'] });
   mkdirSync(join(dir, 'in'));
   save('a');

@@ -1,9 +1,8 @@
-import { closeSync, linkSync, mkdirSync, openSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { requires } from '@reelhost/fixtures/harness';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { dir } from '../../tests/host.js';
-import { scanFolder, writtenByLsof, writtenNow } from './folder.js';
+import { scanFolder } from './folder.js';
 
 function put(...names) {
   for (const name of names) {
@@ -30,27 +29,4 @@ it('takes each file or reports it as skipped, except sidecar files and system fi
     reason.includes('--subfolders'),
   );
   expect(folders).toMatchObject([{ file: 'day' }]);
-});
-
-it.runIf(requires('linux'))('finds a writer under any of its names, and no reader', async () => {
-  put('in/own.mov', 'in/linked.mov', 'in/read.mov', 'read.mov');
-  linkSync(join(dir, 'in/linked.mov'), join(dir, 'download'));
-  const modes = { 'in/own.mov': 'a', download: 'r+', 'in/read.mov': 'r', 'read.mov': 'a' };
-  for (const [name, mode] of Object.entries(modes)) {
-    const descriptor = openSync(join(dir, name), mode);
-    onTestFinished(() => closeSync(descriptor));
-  }
-  const written = await writtenNow(scanFolder(join(dir, 'in'), '', false).files);
-  expect([...written].sort()).toEqual([join(dir, 'in/linked.mov'), join(dir, 'in/own.mov')]);
-});
-
-it.runIf(requires('program:lsof'))("lsof finds a writer even if it escapes the file's name", async () => {
-  put('März.mov', 'read.mov');
-  vi.stubEnv('LC_ALL', 'C');
-  const open = [openSync(join(dir, 'März.mov'), 'a'), openSync(join(dir, 'read.mov'), 'r')];
-  onTestFinished(() => {
-    vi.unstubAllEnvs();
-    for (const descriptor of open) closeSync(descriptor);
-  });
-  expect([...(await writtenByLsof(scanFolder(dir, '', false).files))]).toEqual([join(dir, 'März.mov')]);
 });

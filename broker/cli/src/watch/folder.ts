@@ -1,24 +1,13 @@
 /**
- * Lists the files of a watched folder, and decides when a file is complete, which means that its size and mtime have
- * stopped changing and no process has it open for writing. Links are never followed. file-kinds.ts filters the names.
+ * Lists the files of a watched folder, and decides when a file's size and mtime have stopped changing.
+ * Links are never followed. file-kinds.ts filters the names.
  */
 
-import {
-  type BigIntStats,
-  type Dirent,
-  lstatSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  statfsSync,
-  statSync,
-} from 'node:fs';
+import { type BigIntStats, type Dirent, lstatSync, readdirSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
 import { markOf } from '@reelhost/daemon/contracts/local-run';
-import { systemProgram } from '@reelhost/daemon/platform/system-folders';
 import { nameMatcher } from '../core/name-patterns.js';
-import { runShort } from '../short-program.js';
 import { hasExtension, isDerived, isHousekeeping, isMedia, isSidecar, stemOf, whyNotEncoded } from './file-kinds.js';
 
 /** A snapshot of a file in the watched folder. */
@@ -74,8 +63,6 @@ const MAX_DEPTH = 32;
 const SETTLE_MS = 5_000;
 /** The settle time is longer on a share, because another host's writer may pause and cannot be detected here. */
 const SETTLE_REMOTE_MS = 60_000;
-/** Keeps the command line of lsof within the limit of macOS. */
-const LSOF_BATCH = 200;
 /** Types of file systems whose files another computer may write: NFS, SMB, CIFS, SMB2, AFS, Ceph, 9p, FUSE. */
 const REMOTE = new Set([
   0x6969, 0x517b, 0xff534d42, 0xfe534d42, 0x5346414f, 0x6b414653, 0x00c36400, 0x01021997, 0x65735546,
@@ -238,62 +225,11 @@ export class SettleTracker {
   }
 }
 
-/** Returns the paths of the `files` that a process has open for writing. Only root sees other users' processes. */
-export async function writtenNow(files: readonly WatchedFile[]): Promise<ReadonlySet<string>> {
-  if (files.length === 0) return new Set();
-  return process.platform === 'linux' ? writtenOnLinux(files) : writtenByLsof(files);
-}
-
-function writtenOnLinux(files: readonly WatchedFile[]): Set<string> {
-  // Inode numbers are unique only per device, so /dev/null, which most processes write, may share one with a file.
-  const byFile = new Map(files.map(({ device, inode, path }) => [`${device}:${inode}`, path]));
-  const paths = new Set(files.map(({ path }) => path));
-  const inodes = new Set(files.map(({ inode }) => inode));
-  const written = new Set<string>();
-  for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
-    for (const descriptor of entries(`/proc/${pid}/fd`)) {
-      try {
-        const file = `/proc/${pid}/fd/${descriptor}`;
-        const name = readlinkSync(file);
-        if (!name.startsWith('/')) continue;
-        const info = readFileSync(`/proc/${pid}/fdinfo/${descriptor}`, 'utf8');
-        // The lowest two bits of the flags are the access mode: 0 is read-only, 1 write-only and 2 read-write.
-        if (Number(/^flags:\s+\d*(\d)$/m.exec(info)?.[1]) % 4 === 0) continue;
-        // Filter by inode first, because `stat` accesses the file's disk, which may hang. Linux before 5.14 shows no
-        // inode in fdinfo. A program that writes to a hung share can still block this check if its file has the inode
-        // number of a due file.
-        const inode = /^ino:\t(\d+)$/m.exec(info)?.[1];
-        if (inode !== undefined && !inodes.has(inode) && !paths.has(name)) continue;
-        const { dev, ino } = statSync(file, { bigint: true });
-        const path = byFile.get(`${dev}:${ino}`);
-        if (path !== undefined) written.add(path);
-      } catch {
-        // The process has closed the descriptor, or belongs to another user.
-      }
-    }
-  }
-  return written;
-}
-
-function entries(folder: string): string[] {
+/** Returns the names in a folder, or none if it cannot be listed. */
+export function entries(folder: string): string[] {
   try {
     return readdirSync(folder);
   } catch {
     return [];
   }
-}
-
-/** Finds the files that are open for writing. It compares device and inode, because lsof escapes names by locale. */
-export async function writtenByLsof(files: readonly WatchedFile[]): Promise<Set<string>> {
-  // Also search /usr/sbin, which the PATH of cron lacks. Without lsof, no file would seem open for writing.
-  const lsof = systemProgram('lsof', ['/usr/sbin']) ?? 'lsof';
-  const written = new Set<string>();
-  for (let at = 0; at < files.length; at += LSOF_BATCH) {
-    const paths = files.slice(at, at + LSOF_BATCH).map(({ path }) => path);
-    const { stdout } = await runShort(lsof, ['-w', '-n', '-F', 'aDi', '--', ...paths]);
-    for (const [, device = '', inode] of stdout.matchAll(/^a[wu]\nD(0x[\da-f]+)\ni(\d+)$/gm)) {
-      written.add(`${BigInt(device)}:${inode}`);
-    }
-  }
-  return new Set(files.filter(({ device, inode }) => written.has(`${device}:${inode}`)).map(({ path }) => path));
 }

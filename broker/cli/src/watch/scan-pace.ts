@@ -32,8 +32,8 @@ export class ScanPace {
  * Measures how long the search for a file's writers (`writtenNow`) waits for a CPU. The wait must not count as
  * scanning, because each second of scanning delays the next scan by twenty seconds.
  *
- * On Linux the search only computes, so the wait is the elapsed time minus the CPU time. On other systems a child
- * process searches, and the result is 0.
+ * On Linux the wait is the elapsed time minus this process's CPU time. It includes the time of the leases, which cost
+ * less than the listing of the same files. On other systems a child process searches, and the result is 0.
  * @returns a function that returns the milliseconds of waiting since this call
  */
 export function cpuWait(): () => number {

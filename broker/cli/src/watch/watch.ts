@@ -108,7 +108,9 @@ class Watcher {
 
   async run(): Promise<number> {
     // An open connection would keep the process alive after an error.
-    await this.#poll().finally(() => this.#leaveHost());
+    await this.#poll()
+      .finally(() => this.#backlog.close())
+      .finally(() => this.#leaveHost());
     return this.setup.options.once === true && this.#backlog.hasFailures ? ExitCode.unexpected : ExitCode.done;
   }
 
