@@ -11,6 +11,7 @@ import { requireFile } from './input-file.js';
 import { readUntorn, singleFileAt } from './inputs/file-content.js';
 import { type InputTask, SentInputs } from './inputs/sent-inputs.js';
 import { inputName, type TaskRequest } from './task-op.js';
+import { requireNoLog } from './unsent-log.js';
 
 export interface SentFiles {
   /** The name of `file`, which the gateway shows in its lists of jobs. */
@@ -59,6 +60,7 @@ async function singleFile(
   const file = inputName(name);
   const at = Date.now();
   const real = await realpath(path);
+  await requireNoLog(real);
   const found = { ...(await singleFileAt(real)), under: { place: path } };
   let warnings = await task.savedCheck.warningsFor(job, { files: [found], places: [path], records: [], out, at });
   const onChange = (): void => {

@@ -6,17 +6,16 @@
  * Entries that are named like outputs stay hidden, because programs such as ffmpeg and mkdir refuse to overwrite them.
  * The job warns of entries that stayed hidden, because a program may succeed even though it missed one.
  */
-import { createReadStream, type Dirent } from 'node:fs';
+import type { Dirent } from 'node:fs';
 import { readdir, readlink } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { isWithin } from '@reelhost/daemon/contracts/task-sandbox';
 import { isBackup } from '@reelhost/daemon/fs/backups';
-import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { TaskError } from '@reelhost/sdk';
 import { entryAt } from '../files/output-moves.js';
 import { shortList } from '../files/output-rule.js';
-import { type JobView, openExactly, pathOf, type StandIn } from './job-view.js';
+import { isDatabase } from '../files/sqlite-files.js';
+import type { JobView, StandIn } from './job-view.js';
 import { isCovered, PrivateCopies } from './private-copies.js';
 
 /** Limits the entries that are mounted one by one, because each takes a descriptor and a mount. */
@@ -28,7 +27,6 @@ const MAX_MOUNTED_ENTRIES = 500;
  * would store a link without its data.
  */
 const ENCODER_STATISTICS = /\.(?:mb|cu)tree$/;
-const SQLITE_HEADER = 'SQLite format 3\0';
 const ADVICE = 'choose another folder for out';
 
 /** Describes a folder that the staging folder hides in the sandbox. All paths are real paths. */
@@ -125,14 +123,4 @@ async function tryShow(view: JobView, folder: string, entry: Dirent): Promise<bo
     // An entry that has been removed meanwhile does not count as hidden.
     return (error as NodeJS.ErrnoException).code === 'ENOENT';
   }
-}
-
-/** @param file a real path */
-async function isDatabase(file: string): Promise<boolean> {
-  const handle = await openExactly(file, true).catch(throwIfDiskError);
-  if (handle === undefined) return false;
-  const head = await text(createReadStream(pathOf(handle), { end: SQLITE_HEADER.length - 1 }))
-    .catch(throwIfDiskError)
-    .finally(() => handle.close());
-  return head === SQLITE_HEADER;
 }

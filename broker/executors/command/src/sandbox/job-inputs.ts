@@ -7,6 +7,8 @@ import { checkInputs, type NamedInputs, type StartFolders, showNamedInputs } fro
 
 export interface ShownInputs extends StartFolders {
   readonly guard: InputGuard;
+  /** The real paths of the input files that are mounted one by one. */
+  readonly singleFiles: readonly string[];
   /** The real path of the job's `file` argument. Set only for a task without `inputs`. */
   readonly file?: string | undefined;
 }
@@ -22,15 +24,15 @@ export async function showInputs(
   switch (files.kind) {
     case 'oneFile': {
       const file = files.file && (await view.addInput(files.file, options.mayFollowLinks));
-      return { overlays: [], readOnly: [], guard: files.file ?? '', file };
+      return { overlays: [], readOnly: [], singleFiles: file ? [file] : [], guard: files.file ?? '', file };
     }
     case 'namedInputs': {
       const folders = await showNamedInputs(view, { ...options, paths });
       return { ...folders, guard: await checkInputs(files.named, options.cwd, files.out?.path, job) };
     }
     case 'fleetCopy':
-      // Skip `checkInputs`, because the sender has already checked these inputs.
+      // Skip `checkInputs`, because the sender has already checked these inputs. A database's log is among the copies.
       await view.addCopy(files.folder);
-      return { ...(await showNamedInputs(view, { ...options, paths })), guard: paths[0] ?? '' };
+      return { ...(await showNamedInputs(view, { ...options, paths })), singleFiles: [], guard: paths[0] ?? '' };
   }
 }

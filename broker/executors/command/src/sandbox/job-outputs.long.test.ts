@@ -141,7 +141,7 @@ describe.runIf(isUsable && requires('program:sqlite3'))('a query leaves a live d
       const options = { args: { out: 'shop', ...args }, sandbox: { read }, flags: ['--replace', 'true'] };
       const { error } = await desk.run(command, options);
       expect(inodes()).toEqual(before);
-      return error?.code ?? readFileSync(desk.path('work/rows.csv'), 'utf8');
+      return error?.code ?? readFileSync(desk.path(`work/${options.args.out}.csv`), 'utf8');
     }
     return { folder: desk.path('work'), database, query };
   }
@@ -150,13 +150,13 @@ describe.runIf(isUsable && requires('program:sqlite3'))('a query leaves a live d
     const { folder, database, query } = await liveShop();
     expect(await query(['shop.db', '.dump', '.quit'], [folder])).toBe('output_blocked');
     expect(await query(['shop.db'], [folder])).toBe('command_failed');
-    expect(await query(['-readonly', '{file}'], [folder], { file: database })).toBe('output_blocked');
+    expect(await query(['-readonly', '{file}'], [folder], { file: database })).toBe('7\n');
     expect(await query(['-readonly', '{file}'], [folder], { file: database, out: 'rows' })).toBe('7\n');
   });
 
-  test('and fails, if the task names only the database', async () => {
+  test('and reads its log, if the task names only the database', async () => {
     const { database, query } = await liveShop();
-    expect(await query(['-readonly', 'shop.db'], [database])).toBe('output_blocked');
-    expect(await query(['-readonly', database], [])).toBe('output_blocked');
+    expect(await query(['-readonly', 'shop.db'], [database])).toBe('7\n');
+    expect(await query(['-readonly', database], [])).toBe('7\n');
   });
 });

@@ -10,6 +10,7 @@ import { TaskError } from '@reelhost/sdk';
 import type { Delivery } from '../files/delivery.js';
 import { type JobOut, OUT_FOLDER } from '../files/job-files.js';
 import { outNameOf } from '../files/out-name.js';
+import { showCompanions } from './database-companions.js';
 import { type CoverRequest, FolderCover } from './folder-cover.js';
 import { isAt, type JobView, type StandIn } from './job-view.js';
 import type { Layout } from './layout.js';
@@ -26,6 +27,8 @@ export interface Committed extends Pruned {
 export interface OutputRequest extends Pick<CoverRequest, 'cwd' | 'file'> {
   readonly out: JobOut;
   readonly delivery: Delivery;
+  /** The real paths of the files that the sandbox shows one by one. */
+  readonly singleFiles: readonly string[];
   mayFollowLinks(): Promise<boolean>;
 }
 
@@ -42,13 +45,15 @@ export class JobOutputs {
    * Creates the staging folder, and mounts it in the job's sandbox as the folder of `out`.
    * @throws TaskError `invalid_args`, `output_blocked`
    */
-  static async open(view: JobView, { out, delivery, cwd, file, mayFollowLinks }: OutputRequest): Promise<JobOutputs> {
+  static async open(view: JobView, request: OutputRequest): Promise<JobOutputs> {
+    const { out, delivery, cwd, file, singleFiles, mayFollowLinks } = request;
     const name = outNameOf(out.path);
     try {
       const folder = await delivery.prepare();
       const there = view.layout.mountOf(folder);
       const at = out.place === 'ownPath' ? undefined : OUT_FOLDER;
       const standIn = await view.addStandIn(out.path, await delivery.open(), mayFollowLinks, at);
+      await showCompanions(view, singleFiles);
       const grant = at === undefined && there?.kind === 'shown' ? there.path : undefined;
       const cover =
         grant === undefined ? undefined : await FolderCover.open(view, standIn, { grant, out: name, cwd, file });

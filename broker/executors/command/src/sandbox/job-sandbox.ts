@@ -17,6 +17,7 @@ import { originalsOf } from '../files/job-files.js';
 import { isFromWatch } from '../files/job-origin.js';
 import { type RunFiles, shortList } from '../files/output-rule.js';
 import type { Launch } from '../program/launch.js';
+import { showCompanions } from './database-companions.js';
 import { DroppedFiles } from './dropped-files.js';
 import { hiddenPathsIn } from './hidden-paths.js';
 import { type ShownInputs, showInputs } from './job-inputs.js';
@@ -99,10 +100,19 @@ export class JobSandbox {
     let outputs: JobOutputs | undefined;
     try {
       const inputs = await showInputs(view, files, { task, cwd, inMemory, mayFollowLinks, canOverlay }, job);
-      if (out !== undefined) {
+      const singleFiles = [...inputs.singleFiles, ...common.files];
+      if (out === undefined) await showCompanions(view, singleFiles);
+      else {
         const delivery = new Delivery(out.path, inputs.guard, job, task.replace, common.files);
         const start = (await strictRouteOf(cwd))?.real;
-        outputs = await JobOutputs.open(view, { out, delivery, cwd: start, file: inputs.file, mayFollowLinks });
+        outputs = await JobOutputs.open(view, {
+          out,
+          delivery,
+          cwd: start,
+          file: inputs.file,
+          singleFiles,
+          mayFollowLinks,
+        });
       }
       const workingDir = await view.addWorkingDir(cwd, inMemory);
       if (workingDir === undefined) return await release({ view, outputs });

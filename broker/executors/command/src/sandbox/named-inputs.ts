@@ -48,7 +48,10 @@ export interface StartFolders {
 }
 
 /** @throws TaskError `invalid_args` */
-export async function showNamedInputs(view: JobView, inputs: NamedInputs): Promise<StartFolders> {
+export async function showNamedInputs(
+  view: JobView,
+  inputs: NamedInputs,
+): Promise<StartFolders & { singleFiles: string[] }> {
   const { task, paths, mayFollowLinks } = inputs;
   if (paths.length > MAX_NAMED_PATHS) {
     const problem = `the job names ${paths.length} paths, but a sandbox shows at most ${MAX_NAMED_PATHS}`;
@@ -77,7 +80,7 @@ export async function showNamedInputs(view: JobView, inputs: NamedInputs): Promi
     else await view.show(real, !isFolder);
   }
   maskAll(view.layout, hidden, inputs.inMemory);
-  return folders;
+  return { ...folders, singleFiles: routes.filter(({ stats }) => stats.isFile()).map(({ real }) => real) };
 }
 
 /**

@@ -12,6 +12,7 @@ import { commonFolder } from '../../files/input-place.js';
 import { type FoundInputs, guardOf, scanInputs } from '../../files/input-scan.js';
 import { isFromWatch } from '../../files/job-origin.js';
 import { inputPathsOf, pathOf } from '../../files/path-arguments.js';
+import { requireSentLogs } from '../unsent-log.js';
 import { startOf } from './input-copy.js';
 import { type InputList, LIST_NAME, MAX_LIST_BYTES, MAX_MTIME_MS, packName } from './input-list.js';
 import type { Pack, PackCache } from './pack-cache.js';
@@ -75,6 +76,7 @@ export class SentInputs {
     if (file !== undefined && found.folders.includes(String(found.args['file'])))
       throw new TaskError('invalid_args', `${file.path} is not a regular file; to send a folder, add "file" to inputs`);
     await checkWatched(found.named, out, () => isFromWatch(task.socket, job));
+    await requireSentLogs(found);
     const saved = await task.savedCheck.warningsFor(job, { ...found, out, at });
     const inputs = new SentInputs(found, task.packCache, [...saved, ...(earlierOutputs?.warnings ?? [])]);
     if (inputs.#list.length <= MAX_LIST_BYTES) return inputs;
