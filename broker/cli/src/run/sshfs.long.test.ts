@@ -1,7 +1,7 @@
 /** A real sshfs loses its connection while a read is under way. That read ends the file without any error. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
-import { requires } from '@reelhost/fixtures/harness';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { descendantsOf, requires, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ChunkHost, LONG_WAIT } from '../../tests/chunk-host.js';
 
@@ -23,10 +23,14 @@ server.stdout.on('data', (data) => {
 });
 `;
 
-describe.runIf(requires('faulty-disk', 'program:sshfs', 'program:sshd', 'system-ffmpeg'))('on sshfs', () => {
+// The host starts in a mount namespace of its own, where `dd` drops every error, as that of uutils does at a close.
+const WITHOUT_DD = ['unshare', '--mount', 'sh', '-c', 'mount --bind /bin/true /bin/dd && exec "$@"', 'sh'];
+const canRun = requires('faulty-disk', 'program:sshfs', 'program:sshd', 'program:unshare', 'system-ffmpeg');
+
+describe.runIf(canRun)('on sshfs', { timeout: LONG_WAIT.timeoutMs }, () => {
   const share = host.path('my share');
 
-  beforeAll(() => {
+  beforeAll(async () => {
     for (const folder of [share, host.path('backing')]) mkdirSync(folder);
     host.makeVideo('small.mp4', 4);
     const padded = '-c:v libx264 -g 25 -b:v 6M -minrate 6M -maxrate 6M -bufsize 300k -nal-hrd cbr -an';
@@ -34,12 +38,12 @@ describe.runIf(requires('faulty-disk', 'program:sshfs', 'program:sshd', 'system-
     writeFileSync(host.path('relay.cjs'), RELAY, { mode: 0o755 });
     const options = `reconnect,ssh_command=${host.path('relay.cjs')}`;
     execFileSync('sshfs', ['-o', options, `share:${host.path('backing')}`, share], { stdio: 'ignore' });
+    host.launcher = WITHOUT_DD;
+    await host.reelhost('run -- -i small.mp4 -c copy first.mkv');
     return () => spawnSync('umount', ['--lazy', share]);
   }, LONG_WAIT.timeoutMs);
 
-  it('fails an encode whose input loses its connection, and a retry is whole', {
-    timeout: LONG_WAIT.timeoutMs,
-  }, async () => {
+  it('fails an encode whose input loses its connection, and a retry is whole', async () => {
     writeFileSync(host.path('cut'), '');
     // The quiet log leaves no other evidence, whichever read the cut meets.
     const { out } = await host.reelhost('run --json -- -v quiet -i', 'my share/in.mkv', '-c', 'copy', 'out.mkv');
@@ -49,5 +53,21 @@ describe.runIf(requires('faulty-disk', 'program:sshfs', 'program:sshd', 'system-
     expect(existsSync(host.path('out.mkv'))).toBe(false);
     expect(await host.reelhost('retry --wait', id)).toMatchObject({ code: 0 });
     expect(await host.differences('backing/in.mkv', 'out.mkv')).toEqual([]);
+  });
+
+  it('fails an encode whose check is killed, because a lost connection would go unnoticed', async () => {
+    const run = host.reelhost('run --json -- -re -i', 'my share/in.mkv', '-c', 'copy', 'unchecked.mkv');
+    const { pid: up } = JSON.parse(readFileSync(host.path('h/state/up.status.json'), 'utf8'));
+    const commandOf = (pid) => spawnSync('cat', [`/proc/${pid}/cmdline`], { encoding: 'utf8' }).stdout;
+    const find = (word) => descendantsOf(up).find((pid) => commandOf(pid).includes(word));
+    await until(() => find('\0-re\0') !== undefined, LONG_WAIT);
+    process.kill(find('closeSync'), 'SIGKILL');
+    const message = expect.stringContaining('the check of its sshfs connection did not finish');
+    expect(JSON.parse((await run).out).error).toMatchObject({ type: 'disk_unavailable', message });
+  });
+
+  it('encodes from a steady mount', async () => {
+    expect(await host.reelhost('run -- -i', 'my share/in.mkv', '-c', 'copy', 'steady.mkv')).toMatchObject({ code: 0 });
+    expect(await host.differences('backing/in.mkv', 'steady.mkv')).toEqual([]);
   });
 });

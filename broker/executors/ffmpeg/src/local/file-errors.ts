@@ -51,7 +51,7 @@ const FINISHING = /^Error (?:writing trailer(?: of)?|closing file)(?: |$)/;
 const TEE_FAILURE = /^Slave muxer #\d{1,4} failed: ([^,]{1,80}), continuing /;
 const UNOPENED = "Failed to open file '";
 const CLOSED_PIPE: readonly string[] = ['Broken pipe', 'Connection reset by peer'];
-export const CODES: ReadonlyMap<string, DiskErrorCode> = new Map(
+const CODES: ReadonlyMap<string, DiskErrorCode> = new Map(
   Object.entries(DISK_ERROR_TEXTS).flatMap(([code, texts]) => texts.map((text) => [text, code as DiskErrorCode])),
 );
 

@@ -7,17 +7,20 @@
  */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
+import { DISK_ERRORS } from '@reelhost/daemon/fs/disk-errors';
 import { liesOnMount, listMounts } from '@reelhost/daemon/platform/mounts';
 import { systemPath } from '@reelhost/daemon/platform/system-folders';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import type { ShownFile } from '../sandbox/sandbox.js';
-import { CODES, type CommandFile, type FileError } from './file-errors.js';
+import { type CommandFile, DISK_ERROR_TEXTS, type FileError } from './file-errors.js';
 
 const SSHFS = 'fuse.sshfs';
+const UNCHECKED = 'the check of its sshfs connection did not finish';
 
 /**
- * A shell script that opens a file, prints an empty line, and waits for the end of stdin. It then closes the file
- * through `dd`, which prints any error from the close. It ignores signals so that a shutdown does not end it early.
+ * A shell script that opens a file, prints an empty line, and waits for the end of stdin. It then becomes Node (`$2`),
+ * which closes the file and prints the error code or an empty line. No system tool is sure to report that error: the
+ * `dd` of uutils drops it. The script ignores signals so that a shutdown does not end it early.
  */
 const HOLD = `
 trap '' HUP INT TERM
@@ -26,7 +29,7 @@ if [ -d "$file" ]; then file=$(find "$file" -type f -print -quit); fi
 [ -f "$file" ] && exec 3<"$file" || exit
 echo
 read -r _
-exec dd count=0 <&3 2>&1`;
+exec "$2" -p 'try { fs.closeSync(3); "" } catch (error) { error.code }'`;
 
 /**
  * Matches logos, subtitles, fonts and colour tables. ffmpeg reads them as it starts, so a later reconnection does no
@@ -52,7 +55,8 @@ export function inputsOnSshfs(shown: readonly ShownFile[], files: readonly Comma
 
 /**
  * Runs `work` while holding the inputs open.
- * @returns the result of `work` as `end`, and as `lost` the error of an input whose connection was lost meanwhile
+ * @returns the result of `work` as `end`, and as `lost` the error of an input whose connection was lost meanwhile,
+ * or whose check was killed
  */
 export async function whileOpen<T>(
   [input, ...others]: readonly ShownFile[],
@@ -61,22 +65,25 @@ export async function whileOpen<T>(
 ): Promise<{ end: T; lost?: FileError }> {
   if (input === undefined) return { end: await work() };
   const env = { PATH: systemPath(), LC_ALL: 'C' };
-  const shell = spawn('/bin/sh', ['-c', HOLD, 'sh', input.path], { cwd: '/', env, stdio: ['pipe', 'pipe', 'ignore'] });
+  const argv = ['-c', HOLD, 'sh', input.path, process.execPath];
+  const shell = spawn('/bin/sh', argv, { cwd: '/', env, stdio: ['pipe', 'pipe', 'ignore'] });
   // Ignore the shell's errors, because ffmpeg itself reports an input that cannot be opened.
   shell.on('error', () => undefined).stdin.on('error', () => undefined);
   const lines = createInterface({ input: shell.stdout, signal })[Symbol.asyncIterator]();
-  const nextLine = async (): Promise<string> => {
+  const nextLine = async (): Promise<string | undefined> => {
     const line = await lines.next();
     if (signal.aborted) throw abortReason(signal);
-    return line.value ?? '';
+    return line.value;
   };
   try {
-    await nextLine();
+    const isOpen = (await nextLine()) !== undefined;
     const outcome = await whileOpen(others, signal, work);
     shell.stdin.end();
-    const reason = (await nextLine()).split(': ').at(-1) ?? '';
-    const code = CODES.get(reason);
-    return code === undefined ? outcome : { ...outcome, lost: { name: input.name, reason, code } };
+    const report = await nextLine();
+    const { name } = input;
+    if (isOpen && report === undefined) return { ...outcome, lost: { name, reason: UNCHECKED, code: undefined } };
+    const code = DISK_ERRORS.find((each) => each === report);
+    return code === undefined ? outcome : { ...outcome, lost: { name, reason: DISK_ERROR_TEXTS[code][0] ?? '', code } };
   } finally {
     // Do not wait for the shell, because a process that waits for a mount may survive SIGKILL.
     shell.kill('SIGKILL');
