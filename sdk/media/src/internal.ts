@@ -2,6 +2,6 @@
 export { bytesOf, fitStem, MAX_FILE_NAME_BYTES } from './file-name.js';
 export { parameterKey } from './parameter-key.js';
 export { checkExtension } from './plan/container.js';
-export { answeredPart } from './range-answer.js';
+export { startsAt } from './range-answer.js';
 export { isStoreAway, MAX_RETRY_AFTER_MS, parseRetryAfter } from './store-answer.js';
 export { formatTime } from './time-text.js';

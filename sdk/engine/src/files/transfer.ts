@@ -5,7 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import { StallWatch } from '@reelhost/daemon/net/network-limits';
-import { answeredPart } from '@reelhost/media/internal';
+import { startsAt } from '@reelhost/media/internal';
 import { FileDiffers, StoreFailed } from '../errors.js';
 import { sleep, textOf, throwIfCancelled } from '../gateway/gateway-api.js';
 import { StoreTries, startOf } from './store-tries.js';
@@ -141,14 +141,13 @@ export async function* download(
     let problem: Response | Error =
       answer instanceof Response && answer.ok ? new Error('the connection broke') : answer;
     if (answer instanceof Response && answer.ok && answer.body !== null) {
-      const part = from === 0 ? 'whole' : answeredPart(answer.status, answer.headers.get('content-range'), from);
-      // A store that has sent the wrong part would send it again, so the next try asks for the whole object.
-      asksForRest = part !== 'other';
-      // Skip the bytes already received if the store ignores ranges and starts from the beginning.
-      let known = part === 'rest' ? 0 : done;
+      asksForRest = from === 0 || startsAt(answer.headers.get('content-range'), from);
+      // A request for the whole object brings the bytes again that were already received.
+      let known = done - from;
       const reader = answer.body.getReader();
       try {
-        if (part === 'other') throw new Error('it did not send the rest of the object');
+        // This body may start anywhere, so request the whole object at once, which costs no try.
+        if (!asksForRest) continue;
         for (;;) {
           const { value, done: isEnd } = await reader.read();
           isSeen ||= isEnd;

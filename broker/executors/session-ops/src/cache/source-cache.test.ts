@@ -245,19 +245,18 @@ describe('a failure of the cache fails no job', () => {
 });
 
 it.each([
-  ['the same object', A, 206],
-  ['a changed object', B, 200],
-])('a download that resumes on %s leaves a whole entry', async (_name, body, status) => {
+  ['the same object', A, [206]],
+  ['a changed object', B, [200, 200]],
+])('a download that resumes on %s leaves a whole entry', async (_name, body, statuses) => {
   const { first } = await halfWay();
   kit.put('/a', body);
   const headers = { etag: ETAG, 'content-range': 'bytes 50000-99999/100000' };
-  if (status === 206)
-    kit.scripted.push((_request, response) => response.writeHead(206, headers).end(A.subarray(50_000)));
+  if (body === A) kit.scripted.push((_request, response) => response.writeHead(206, headers).end(A.subarray(50_000)));
   kit.requests[0].response.destroy();
   await expectStaged(first, body);
   await expectStaged(kit.stage('/a'), body);
   expect(kit.requests[1].request.headers).toMatchObject({ 'if-range': ETAG, range: 'bytes=50000-' });
-  expect([kit.statuses(), kit.files().length]).toEqual([[200, status, 304], 1]);
+  expect([kit.statuses(), kit.files().length]).toEqual([[200, ...statuses, 304], 1]);
 });
 
 describe('two jobs that stage one object at once', () => {

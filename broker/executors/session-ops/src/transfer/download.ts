@@ -5,7 +5,7 @@
  * name, hashed and counted → length and digest checked → renamed. So the target exists only when it is whole.
  *
  * After a broken connection the next try asks for the rest, if an ETag or the expected digest can show that both parts
- * belong to one object.
+ * belong to one object. If the response does not say that it starts there, the same try requests the whole object.
  *
  * With a cache the request is still sent. A cache entry is used only after the store has confirmed its ETag in the
  * response. If anything goes wrong with the entry, the next request downloads the object.
@@ -14,7 +14,7 @@
  * calling op does.
  */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
-import { answeredPart } from '@reelhost/media/internal';
+import { startsAt } from '@reelhost/media/internal';
 import { TaskError } from '@reelhost/sdk';
 import { forbidsKeeping } from '../cache/cache-rules.js';
 import { CachedSource } from '../cache/cached-source.js';
@@ -111,9 +111,7 @@ class Download {
     }
   }
 
-  /**
-   * Makes one request. Returns undefined if the cache could not supply the object, so that another request is needed.
-   */
+  /** Makes one request. Returns undefined if another is needed, because neither the cache nor a range was of use. */
   async #requestOnce(): Promise<TransferResult | undefined> {
     const { signal, sha256 } = this.request;
     const etag = this.#etag;
@@ -145,8 +143,11 @@ class Download {
     if (!(kept ? ANSWERS_TO_RANGE.has(status) : status === 200)) throw await refusal(this.url, response, this.clock);
     try {
       if (kept === undefined) return await this.#begin(response);
-      const part = status === 416 ? 'other' : answeredPart(status, response.headers['content-range'], kept.bytes);
-      return await (part === 'whole' ? this.#begin(response) : this.#resume(kept, response, part === 'rest'));
+      if (status !== 416 && startsAt(response.headers['content-range'], kept.bytes))
+        return await this.#resume(kept, response);
+      response.destroy();
+      await this.close();
+      return undefined;
     } catch (error) {
       response.destroy();
       throw error;
@@ -284,13 +285,13 @@ class Download {
     return this.#checkDisk();
   }
 
-  async #resume(file: PartialFile, response: IncomingMessage, isRest: boolean): Promise<TransferResult> {
+  async #resume(file: PartialFile, response: IncomingMessage): Promise<TransferResult> {
     const from = file.bytes;
     const { etag = this.#etag, 'content-range': range = '' } = response.headers;
     const [, total] = /^bytes \d{1,15}-\d{1,15}\/(\d{1,15})$/.exec(range)?.map(Number) ?? [];
     // Check that the rest belongs to the same object, because some stores ignore If-Range.
     const isSameObject = etag === (this.#etag ?? etag) && total === (file.totalBytes ?? total);
-    if (!isRest || total === undefined || !isSameObject) {
+    if (total === undefined || !isSameObject) {
       await this.close();
       throw new TransferError('failed', `the store did not send the rest of ${redactUrl(this.url)}`, { again: true });
     }

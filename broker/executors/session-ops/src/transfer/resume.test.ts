@@ -85,6 +85,18 @@ it.each<[string, string, string, (from: number) => number]>([
   expect([store.content().equals(SECOND), readdirSync(store.dir)]).toEqual([true, ['file']]);
 });
 
+it('a download outlasts four cuts by a store that ignores ranges', async () => {
+  let cuts = 0;
+  const store = await storeThat((response, from) => {
+    const isCut = from === 0 && cuts < 4;
+    if (isCut) cuts += 1;
+    send(response, FIRST, 0, isCut ? 5_000 : 1e6, '"a"');
+    if (cuts > 1) response.end();
+  });
+  await store.get();
+  expect([store.content().equals(FIRST), cuts]).toEqual([true, 4]);
+});
+
 it('a download fails after tries that bring no bytes, and leaves no file', async () => {
   const store = await storeThat((response, from) => send(response, FIRST, from, from ? 0 : 5_000, '"a"'));
   await expect(store.get()).rejects.toThrow('given up after 5 tries');
