@@ -3,7 +3,7 @@ import { type BridgeStatusFile, type HOST_FILES, writeHostFile } from '@reelhost
 import type { StatusView } from './core/upstream.js';
 
 /**
- * The file is written at least this often, because released versions of reelhost treat the bridge as stuck if the file
+ * The file is written at least this often, because its readers treat the bridge as stuck if the file
  * is older than 15 s.
  */
 const REFRESH_MS = 5_000;

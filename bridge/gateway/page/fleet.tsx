@@ -48,10 +48,7 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
     };
   }, [find, isLong]);
 
-  const { counts, machines, work, failures, trouble } = seen;
-  // Fall back to `queue`, because during an upgrade the events may come from an older replica that sends no
-  // `taskQueue`.
-  const queue = seen.taskQueue ?? seen.queue;
+  const { counts, taskQueue: queue, machines, work, failures, trouble } = seen;
   const at = now + skew;
   return (
     <>

@@ -63,8 +63,3 @@ Ctrl-C stops the gateway. Running jobs continue when it is back.
 
 `;
 }
-
-/** @deprecated Use `writeWhole` of `@reelhost/daemon/fs/whole-file`. */
-export function writeOwn(file: string, text: string): void {
-  writeWhole(file, text);
-}

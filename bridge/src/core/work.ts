@@ -70,10 +70,9 @@ export type HoldRequest = {
  *
  * - `held`, `refused`: the broker has granted or denied the hold.
  * - `wanted`: the bridge has the hold, but a job waits for it.
- * - `unsupported`: the broker is too old.
  * - `unknown`: no reply came.
  */
-export type HoldState = 'held' | 'wanted' | 'refused' | 'unsupported' | 'unknown';
+export type HoldState = 'held' | 'wanted' | 'refused' | 'unknown';
 
 export type WorkEffect =
   /** Takes or extends the bridge's only hold on resources. The event `holdAnswered` echoes `ticket`. */

@@ -17,7 +17,7 @@ export type BrokerHealth = {
   readonly isHostBusy?: boolean;
 };
 
-/** The broker's statistics. An older broker may omit any of these fields. */
+/** The fields of the broker's statistics that the probe reads. */
 type Stats = {
   readonly host_taken?: boolean;
   readonly host_busy?: boolean;

@@ -5,7 +5,6 @@
 import { randomUUID } from 'node:crypto';
 import type { BrokerClient } from '@reelhost/sdk';
 import type { HoldRequest, HoldState, WorkEvent } from '../core/work.js';
-import { codeOf } from './broker-replies.js';
 
 export class HoldKeeper {
   readonly #id = randomUUID();
@@ -14,14 +13,10 @@ export class HoldKeeper {
 
   async take(client: BrokerClient | null, ticket: number, request: HoldRequest): Promise<void> {
     let answer: { state: HoldState; message: string } = { state: 'unknown', message: 'the broker is not available' };
-    // Also send the flag `waits`, because a broker of release 0.4.0 does not know the list `waiters`.
-    const waits = request.waiters.length > 0;
     try {
-      if (client !== null) answer = await client.hold({ id: this.#id, ...request, waits });
-    } catch (error) {
-      if (['unknown_message', 'not_supported'].includes(codeOf(error))) {
-        answer = { state: 'unsupported', message: 'the broker is too old to hold resources for it' };
-      }
+      if (client !== null) answer = await client.hold({ id: this.#id, ...request });
+    } catch {
+      // The state stays `unknown`, so the upstream asks again.
     }
     this.emit({ kind: 'holdAnswered', ticket, ...answer });
   }

@@ -49,7 +49,7 @@ describe('the command', () => {
     expect(stop.out).toContain('1 passed, 1 failed');
   });
 
-  it('passes an executor that sends only a name and a pid, as released SDKs do, with a warning', async () => {
+  it('passes an executor that sends only a name and a pid, with a warning', async () => {
     const { code, out } = await run(
       '--only',
       'instance-id',

@@ -1,6 +1,6 @@
 /**
  * What an executor sends, so that a broker can tell it from another one with the same name and pid. A wrong value fails.
- * A missing one is a remark: the SDKs up to 0.2.0 send neither field, and a broker serves them safely.
+ * A missing one is a remark: both fields are optional, and a broker serves an executor safely without them.
  */
 import { readFileSync } from 'node:fs';
 import { type ConformanceCase, holds, same } from './checks.js';
@@ -20,7 +20,7 @@ export const IDENTITY_CASES: readonly ConformanceCase<ExecutorSubject>[] = [
       await subject.fresh('reelhost.1');
       const { instance_id: first } = subject.hello;
       if (typeof first !== 'string')
-        return 'hello has no instance_id, so in a container the executor loses its pinned sessions when it reconnects; send a random one, or upgrade the SDK to 0.3.0';
+        return 'hello has no instance_id, so in a container the executor loses its pinned sessions when it reconnects; send a random one';
       holds(first.length >= MIN_INSTANCE_ID, `instance_id has fewer than ${MIN_INSTANCE_ID} characters`);
       await subject.next('reelhost.1');
       same(subject.hello['instance_id'], first, 'instance_id on the second connection');
@@ -43,7 +43,7 @@ export const IDENTITY_CASES: readonly ConformanceCase<ExecutorSubject>[] = [
         return 'hello has no pid; with it the broker notices at once that the process has ended';
       if (process.platform !== 'linux') return undefined;
       if (typeof namespace !== 'string')
-        return 'hello has no pid_namespace, so in a container its resources are freed by time, not when its programs end; send it, or upgrade the SDK to 0.3.0';
+        return 'hello has no pid_namespace, so in a container its resources are freed by time, not when its programs end; send it';
       const boot = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
       same(namespace.replace(/\[\d+\]$/, '[N]'), `${boot}/pid:[N]`, 'pid_namespace');
       return undefined;

@@ -49,16 +49,13 @@ export interface EndedJobs {
   readonly done: number;
   readonly failed: number;
   readonly cancelled: number;
-  /**
-   * The ids of the first 32 jobs that are done, the first 32 failed and the first 32 cancelled. Brokers up to 0.14.0
-   * send the first 32 of all jobs, and the first failed one.
-   */
+  /** The ids of the first 32 jobs that are done, the first 32 failed and the first 32 cancelled. */
   readonly job_ids: readonly string[];
   /** The first 1,024 sessions that have closed. The counts above do not include sessions. */
   readonly session_ids: readonly string[];
-  /** How many of the `done` jobs completed without running, because of their `run_if`. Absent before 0.5.0. */
+  /** How many of the `done` jobs completed without running, because of their `run_if`. */
   readonly skipped?: number | undefined;
-  /** When the latest of these jobs or sessions ended, in UTC ms. Absent before 0.5.0. */
+  /** When the latest of these jobs or sessions ended, in UTC ms. */
   readonly last_ended_at?: number | undefined;
 }
 
@@ -92,10 +89,7 @@ export interface ScheduleView {
   readonly next_at: number | null;
   readonly last_at: number | null;
   readonly cancelled_at: number | null;
-  /**
-   * Grows with each declaration, firing and cancellation. Brokers up to 0.2.0 send neither this field nor
-   * `active_job_id`.
-   */
+  /** Grows with each declaration, firing and cancellation. */
   readonly revision?: number;
   readonly active_job_id?: string | null;
 }
@@ -186,7 +180,7 @@ export interface HelloOk extends Base<'hello_ok'> {
     readonly max_args_bytes: number;
     readonly max_outstanding_requests: number;
     readonly max_tasks_per_message: number;
-    /** The longest timeout that a job may have. Absent before 0.3.0. */
+    /** The longest timeout that a job may have. */
     readonly max_timeout_ms?: number;
     /** Free space that executors leave on the disk of the sessions. */
     readonly host_reserve_bytes: number;

@@ -5,7 +5,6 @@
 
 import { goldenMessages } from '@reelhost/conformance';
 import { expect, it } from 'vitest';
-import * as deprecated from './deprecated.js';
 import * as protocol from './index.js';
 import { BROKER_FAILURES, ERROR_CODES, JSON_LIMITS } from './index.js';
 
@@ -25,7 +24,7 @@ const SESSION_STATES = ['open', 'closing', 'closed', 'lost'] satisfies protocol.
 function limits(): Record<string, Record<string, unknown>> {
   const found: Record<string, Record<string, unknown>> = { v1: {}, 'reelhost.1': {} };
   for (const [name, value] of Object.entries(protocol).sort()) {
-    if (name in deprecated || typeof value !== 'number' || !/^(MAX|DEFAULT)_/.test(name)) continue;
+    if (typeof value !== 'number' || !/^(MAX|DEFAULT)_/.test(name)) continue;
     const level = name.endsWith('_EXTENSION') ? 'reelhost.1' : 'v1';
     (found[level] as Record<string, unknown>)[name.replace(/_EXTENSION$/, '').toLowerCase()] = value;
   }

@@ -163,7 +163,7 @@ function readCloseSession(envelope: Envelope, { sessionGraceMs, maxSessionGraceM
     return refuse('invalid_session', `grace_ms must be a whole number in 0..${maxSessionGraceMs}`);
   }
   const reason = envelope.value('reason');
-  // Releases before 0.4.0 ignore `reason`, so an invalid value is dropped instead of refused.
+  // `reason` only informs, so an invalid value is dropped and the session still closes.
   const kept = isBoundedText(reason, MAX_CLOSE_REASON_BYTES) && { reason };
   return accept({ type: 'close_session', request_id: envelope.requestId, session_id, grace_ms, ...kept });
 }

@@ -20,7 +20,6 @@ export type {
 } from './broker-messages.js';
 export { JOB_STATES, SESSION_STATES } from './broker-messages.js';
 export { ProtocolViolation, type Push, readPush, readWireError } from './broker-reader.js';
-export * from './deprecated.js';
 export { type OptionsResult, readOptions } from './enqueue-options.js';
 export {
   Envelope,
@@ -49,7 +48,7 @@ export {
   type TaskPolicy,
   usesFault,
 } from './host-policy.js';
-export type { DemandView, HolderView, ResourcesView, WaiterView, WaitingView } from './inspection-replies.js';
+export type { DemandView, ResourcesView, WaitingView } from './inspection-replies.js';
 export { isJobId, occurrenceJobId, partsQueue, submissionJobId, wholeOfQueue } from './job-ids.js';
 export { sameJson } from './json/equality.js';
 export {

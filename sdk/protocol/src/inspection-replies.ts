@@ -63,7 +63,7 @@ type OptionalMembers<B extends Record<string, Reader<unknown>>> = {
   readonly [K in keyof B]?: Members<B>[K] | undefined;
 };
 
-/** Builds the reader of an object. `optional` has the members that are sometimes absent, or that older brokers lack. */
+/** Builds the reader of an object. `optional` has the members that are sometimes absent. */
 function object<
   A extends Record<string, Reader<unknown>>,
   B extends Record<string, Reader<unknown>> = Record<never, never>,
@@ -320,10 +320,3 @@ export type ScheduleView = InspectReplies['schedules'][number];
 export type ResourcesView = InspectReplies['resources'];
 /** The holders and waiters of a resource or of the whole host. `waiters` lists the first ten, in order. */
 export type DemandView = ResourcesView['host'];
-/**
- * An execution that holds a resource or the whole host. `executor` is the name in the policy, or else the runtime id.
- * `stopping`: the job has ended or was requeued, but this work may still run.
- */
-export type HolderView = DemandView['holders'][number];
-/** A job that is due and needs a resource or the whole host. */
-export type WaiterView = DemandView['waiters'][number];

@@ -4,7 +4,7 @@
  */
 
 export interface JobLabels {
-  /** What lists and notifications call the job. Needs a broker from 0.5.0 on. */
+  /** What lists and notifications call the job. */
   readonly name?: string | undefined;
 }
 

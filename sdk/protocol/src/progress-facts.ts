@@ -1,7 +1,6 @@
 /**
  * Reads the fields `pace` and `outage` of a progress report, which save readers from parsing the text in `detail`. A
- * malformed field is dropped and the report is still accepted, because brokers up to 0.8.0 ignore these fields and so
- * accept such a report too.
+ * malformed field is dropped and the report is still accepted, because the rest of it is useful without them.
  */
 
 /** How fast an encode advances. */

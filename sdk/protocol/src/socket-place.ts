@@ -14,8 +14,6 @@ import { isForeign, type Owned, ownershipFault, ownUser } from './ownership.js';
 
 /** The facts about the host on which the socket's path depends. */
 export interface SocketPathHost {
-  /** @deprecated This field is ignored. Pass the environment as a separate argument. */
-  readonly env?: Environment;
   readonly uid: number;
   /** The user's home directory, if there is one. */
   readonly home?: string | undefined;

@@ -22,9 +22,7 @@ interface Wanted {
   readonly now: number;
 }
 
-/** The header has no `typ`, because a replica of 0.1.0 accepts only this form during a rolling upgrade. */
 const HEADER = { alg: 'HS256' };
-const NOT_VALID = 'the token is not valid';
 
 /** Signs and checks tokens. */
 export class JobTokens {
@@ -48,7 +46,7 @@ export class JobTokens {
     try {
       await compactVerify(token, await this.#importedKey(), { algorithms: [HEADER.alg] });
     } catch {
-      return NOT_VALID;
+      return 'the token is not valid';
     }
     return flawOfClaims(token, wanted);
   }
@@ -59,26 +57,17 @@ export class JobTokens {
     return token.length === minted.length && timingSafeEqual(bytes(token), bytes(minted));
   }
 
-  /** @deprecated The blocking form of {@link sign}. */
+  /** The blocking form of {@link sign}, for a caller that must not yield to the event loop. */
   mint(claims: TokenClaims): string {
     const parts = [HEADER, claims].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'));
-    return this.#withSignature(parts.join('.'));
-  }
-
-  /** @deprecated The blocking form of {@link verify}. */
-  flaw(token: string, wanted: Wanted): string | undefined {
-    const isSigned = this.isSame(token, this.#withSignature(token.split('.', 2).join('.')));
-    return isSigned ? flawOfClaims(token, wanted) : NOT_VALID;
+    const text = parts.join('.');
+    return `${text}.${createHmac('sha256', this.#secret).update(text).digest('base64url')}`;
   }
 
   #importedKey(): Promise<webcrypto.CryptoKey> {
     const algorithm = { name: 'HMAC', hash: 'SHA-256' };
     this.#key ??= webcrypto.subtle.importKey('raw', this.#secret, algorithm, false, ['sign', 'verify']);
     return this.#key;
-  }
-
-  #withSignature(text: string): string {
-    return `${text}.${createHmac('sha256', this.#secret).update(text).digest('base64url')}`;
   }
 }
 

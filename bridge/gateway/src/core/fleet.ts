@@ -132,7 +132,7 @@ export interface Failure {
 /** The whole fleet's status at one moment. */
 export interface Snapshot {
   readonly queue: readonly QueueRow[];
-  readonly taskQueue?: readonly TaskQueueRow[];
+  readonly taskQueue: readonly TaskQueueRow[];
   readonly machines: readonly Machine[];
   readonly work: readonly Work[];
   readonly failures: readonly Failure[];
@@ -153,7 +153,7 @@ export interface Fleet {
   readonly counts: Readonly<Record<MachineState | 'faulty' | 'waiting' | 'held' | 'slots', number>>;
   readonly queue: Part<QueueRow>;
   /** The same jobs as in `queue`, with a row for each task. */
-  readonly taskQueue?: Part<TaskQueueRow>;
+  readonly taskQueue: Part<TaskQueueRow>;
   readonly machines: Part<Machine>;
   readonly work: Part<Work>;
   readonly failures: Part<Failure>;
@@ -175,7 +175,7 @@ export function viewOf(snapshot: Snapshot, { find, most }: Question): Fleet {
     const found = wanted === '' ? rows : rows.filter((row) => has(row, wanted));
     return { total: found.length, list: found.slice(0, most) };
   };
-  const { queue, taskQueue = queue, machines, work, failures } = snapshot;
+  const { queue, taskQueue, machines, work, failures } = snapshot;
   const counts = {
     online: 0,
     paused: 0,

@@ -168,13 +168,9 @@ export class Transfers {
     this.#unlisted.delete(path);
   }
 
-  /**
-   * Returns how full the store is. Uploads in progress count with their full length. The size of `replaced`, a file
-   * that is about to be overwritten, is subtracted.
-   */
-  async usage(replaced?: { readonly org: string; readonly bytes: number }): Promise<Usage> {
-    const freed = replaced === undefined ? [] : [{ org: replaced.org, bytes: -replaced.bytes }];
-    return this.#room.usage([...this.#uploads.values(), ...freed]);
+  /** Returns how full the store is. Uploads in progress count with their full length. */
+  async usage(): Promise<Usage> {
+    return this.#room.usage(this.#uploads.values());
   }
 
   async #send({ key }: Grant, request: IncomingMessage, response: ServerResponse): Promise<void> {

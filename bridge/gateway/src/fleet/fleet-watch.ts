@@ -96,8 +96,7 @@ export class FleetWatch {
         signal: AbortSignal.timeout(ANSWER_WITHIN_MS),
       });
       const { runners = [] } = (await response.json()) as { runners?: RunnerView[] };
-      // Skip the runners that have no `jobs` list, which is how a gateway of an earlier version reports them.
-      return runners.filter((runner) => Array.isArray(runner.jobs));
+      return runners;
     } catch {
       return [];
     }

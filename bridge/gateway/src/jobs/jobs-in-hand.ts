@@ -258,10 +258,7 @@ export function isOverdue(job: Job | undefined, now: number): boolean {
   return job !== undefined && job.leaseExpiresAt !== null && job.leaseExpiresAt <= now;
 }
 
-/**
- * Builds a job's `assign` message. It must have no `sessionId`, because hosts of version 0.3.0 would then mistake this
- * gateway for ReelBolt's.
- */
+/** Builds a job's `assign` message. */
 export function assignOf(
   job: Omit<Offered, 'leaseExpiresAt' | 'answerBy' | 'sessionId'>,
   jobToken: string,

@@ -6,7 +6,7 @@
  * the runner reconnects elsewhere, or the session is lost, the waiting requests get the outcome `moved`, and check
  * again which gateway serves the session.
  */
-import { RawJson, type RunnerMessage } from '@reelhost/reelbolt-protocol';
+import type { RawJson, RunnerMessage } from '@reelhost/reelbolt-protocol';
 import { cannotCross, slowLineText } from '@reelhost/reelbolt-protocol/internal';
 import type { Context } from '../context.js';
 import { routeOf } from '../core/op-route.js';
@@ -234,6 +234,3 @@ export class Ops {
     this.end(sessionId, { kind: 'answered', opId, answerText: JSON.stringify({ ok: false, error }) });
   }
 }
-
-/** The arguments of an op whose request has none. */
-export const NO_ARGS = new RawJson('{}');

@@ -130,7 +130,7 @@ export class Pairing {
     const orgId = hash === undefined ? undefined : await store.devices.invitedTo(hash);
     if (hash === undefined || orgId === undefined) {
       if ((await store.senders.invitedBy(hash ?? '')) === undefined) throw unknownCode();
-      const advice = 'update reelhost on this host to 0.7.0 or later, and run the command again';
+      const advice = 'to join as a sender, run: reelhost join URL CODE';
       throw new HttpError(409, 'sender_invitation', `this code invites a sender, not a runner; ${advice}`);
     }
     const device = { deviceId: deviceIdOf(publicKey, orgId), publicKey, name };

@@ -255,12 +255,6 @@ export class Connection extends RunnerSlots implements ChannelListener, Speaker 
     this.send({ type: 'pause', payload: { paused: this.isPaused } });
   }
 
-  /** @deprecated Use {@link send}. */
-  answerIdle(): void {
-    const serverTime = new Date(this.around.clock.now()).toISOString();
-    this.send({ type: 'heartbeat', payload: { serverTime, leases: [] } });
-  }
-
   /**
    * Terminates the connection if the runner does not read: too many bytes of messages and pongs are unsent, or a large
    * request is stuck.

@@ -9,7 +9,7 @@ const MAX_NOTE_LENGTH = 200;
 type Payload = Extract<RunnerMessage, { readonly type: 'drain' }>['payload'];
 
 /**
- * Converts a `drain` payload to absolute times. If it has no `ageSec`, as from hosts before 0.4.0, the drain begins
+ * Converts a `drain` payload to absolute times. If it has no `ageSec`, as from ReelBolt's runners, the drain begins
  * now.
  */
 export function drainOf({ reason, cause, ageSec = 0, remainingSec, note }: Payload, now: number): Drain {

@@ -229,7 +229,6 @@ export class Greeter {
         maxInlineBytes: MAX_PAYLOAD_BYTES,
         gatewayInstance: this.parts.store.instance,
         software: GATEWAY_SOFTWARE,
-        // `serverTime` must include milliseconds, by which hosts of 0.3.0 distinguish this gateway from ReelBolt's.
         serverTime: new Date(clock.now()).toISOString(),
         resumed: kept.map((job) => ({ jobId: job.id, leaseEpoch: job.leaseEpoch })),
         ...(limits.minAgentVersion === undefined ? {} : { minAgentVersion: limits.minAgentVersion }),

@@ -54,9 +54,4 @@ export class PreparedClient {
     this.#prepared.set(source, prepared);
     return { prepared, isNew: true };
   }
-
-  /** Drops a statement, which gets a new name at its next use. @deprecated `pg` tracks what the server has prepared. */
-  forget(source: string): void {
-    this.#prepared.delete(source);
-  }
 }

@@ -42,7 +42,6 @@ export interface NewJob {
 
 /**
  * A special value of `abandonAfterSec`: a job whose keepalives have stopped is cancelled only if other work is waiting.
- * Replicas of older releases never cancel such a job.
  */
 export const ONLY_FOR_WAITING_WORK = 0;
 

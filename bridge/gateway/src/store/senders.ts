@@ -1,7 +1,6 @@
 /**
  * Stores senders. A row begins as an invitation, and gets the hash of a token when the sender joins. Runners'
- * invitations are in another table, so that a replica that still runs 0.6.0 cannot mistake a sender's invitation for a
- * runner's.
+ * invitations are in another table.
  */
 import type { Database } from './database.js';
 import { fromRow, HELD } from './rows.js';

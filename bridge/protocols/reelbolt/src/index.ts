@@ -7,7 +7,6 @@ export { PAYLOADS } from './envelope.js';
 export { printable } from './fields.js';
 export type { Assign, Cancel, GatewayHeartbeat, Welcome } from './gateway-messages.js';
 export * from './hello-signature.js';
-export { freeSlotsOfIdle, idleHeartbeatAnswer } from './idle-heartbeat.js';
 export { type GatewayMessage, type Inbound, type Malformed, type RunnerMessage, readInbound } from './inbound.js';
 export * from './limits.js';
 export * from './names.js';

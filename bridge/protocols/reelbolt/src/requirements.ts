@@ -99,7 +99,7 @@ function meets(name: Name, wanted: string, offered: unknown): boolean {
     case 'minimum':
       return typeof offered === 'string' && compareVersions(offered, wanted) >= 0;
     case 'range':
-      // Hosts from 0.3.0 announce the build `n7.1` as `7.1`.
+      // Hosts announce the build `n7.1` as `7.1`.
       return typeof offered === 'string' && (untagged(offered) === untagged(wanted) || isInRange(offered, wanted));
     case 'list':
       return Array.isArray(offered) && offered.includes(wanted);

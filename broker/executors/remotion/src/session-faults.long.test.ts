@@ -66,7 +66,7 @@ describeWithEngine('a workspace session', () => {
     expect(await op('exec', args)).toBe('exec_not_allowed');
   });
 
-  it('keeps the kinds and error codes that the engine client of 0.2.0 passes to its callers', async () => {
+  it('keeps the kinds and error codes that openapi.json shows for the template remotion-basic', async () => {
     const answers = async (name) => {
       const spec = { template: { name, version: '1' } };
       const { entries } = await op('listFiles', { path: '.', depth: 1 }, spec);

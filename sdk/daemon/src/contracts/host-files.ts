@@ -62,9 +62,9 @@ export interface BridgeView {
   readonly slots: number;
   readonly freeSlots: number;
   readonly paused: boolean;
-  /** The gateway's operator has paused this runner. Absent otherwise. Since 0.4.0. */
+  /** The gateway's operator has paused this runner. Absent otherwise. */
   readonly pausedByGateway?: boolean;
-  /** The connected gateway has not named itself as a reelhost gateway. Absent otherwise. Since 0.6.0. */
+  /** The connected gateway has not named itself as a reelhost gateway. Absent otherwise. */
   readonly isOtherGateway?: boolean;
   readonly broker: 'absent' | 'ready' | 'wedged' | 'full';
   /** The job types that the gateway may assign. */
@@ -88,11 +88,11 @@ export interface ModelRelayView {
   readonly concurrency: number;
   /** Requests that the server is working on. */
   readonly active: number;
-  /** Requests that wait for their turn. Since 0.4.0. */
+  /** Requests that wait for their turn. */
   readonly waiting?: number;
   /** Why the unload command failed the last time. */
   readonly unloadProblem?: string;
-  /** The server has answered 401 or 403, and has accepted no key since. Since 0.5.0. */
+  /** The server has answered 401 or 403, and has accepted no key since. */
   readonly isKeyRejected?: boolean;
   /**
    * The number of successful requests since the bridge started. `failed` counts the failed ones, including error
@@ -118,8 +118,7 @@ export interface BridgeJob {
   /** The job has ended on this host, and the gateway has not confirmed that yet. */
   readonly ending: boolean;
   /**
-   * Whether the job's engine client replays it if the host's owner ends it. If false, its workflow run fails. Since
-   * 0.5.0.
+   * Whether the job's engine client replays it if the host's owner ends it. If false, its workflow run fails.
    */
   readonly isReplayed?: boolean | undefined;
   /** Whether cancelling this job makes the host take no job from the gateway for 2 minutes. */
@@ -134,11 +133,11 @@ export interface BridgeJob {
    * drain's deadline if that is earlier. Set only together with `resumeBy`.
    */
   readonly finishBy?: string;
-  /** At this time the job's current op continues in spite of `pause --now`. Since 0.6.0. */
+  /** At this time the job's current op continues in spite of `pause --now`. */
   readonly continuesAt?: string;
-  /** `pause --now` does not hand this job back. Since 0.6.0. */
+  /** `pause --now` does not hand this job back. */
   readonly staysInPause?: boolean;
-  /** True if the job keeps running while `pause --now` or a `[guest]` rule suspends other work. Since 0.6.0. */
+  /** True if the job keeps running while `pause --now` or a `[guest]` rule suspends other work. */
   readonly runsOn?: boolean;
   /** The job's name and organisation, if the gateway sent them. They are safe to print, and only for display. */
   readonly name?: string | undefined;
@@ -155,17 +154,16 @@ export interface BridgeJob {
 export interface BridgeControlFile {
   readonly schema: 'reelhost.bridge-control/1';
   readonly paused: boolean;
-  /** `pause --now`: running work stops too. Since 0.4.0. */
+  /** `pause --now`: running work stops too. */
   readonly now?: boolean;
   /** At most {@link MAX_NOTE_CHARS} characters. */
   readonly note?: string;
   /** The pause ends by itself at this time. */
   readonly until?: string;
-  /** The pause also ends when the host reaches this uptime. Since 0.5.0. */
+  /** The pause also ends when the host reaches this uptime. */
   readonly untilUptimeSec?: number;
   /**
    * The time until which `reelhost leave` waits for the gateway's jobs. The bridge lets those jobs run until then.
-   * Since 0.7.0.
    */
   readonly leavesBy?: string;
   readonly requestedAt: string;

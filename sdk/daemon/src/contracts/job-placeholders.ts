@@ -24,10 +24,7 @@ const AFTER = /^after\.(?:(\d{1,4})\.)?(?:(id|state|stdout)|(result|error)(?:\.(
 export const STDIN_RULE = 'must be one placeholder of a dependency, such as "{after.stdout}" or "{after.result}"';
 export const TWO_INPUTS = 'its [[task]] has the key stdin, so the job cannot also have --stdin';
 
-/**
- * Parses a `uses.…` or `after.…` name, and returns undefined for any other. Other names with a dot stay text, as all
- * such names did up to 0.2.0.
- */
+/** Parses a `uses.…` or `after.…` name, and returns undefined for any other. Other names with a dot stay text. */
 export function readJobPlaceholder(name: string): JobPlaceholder | undefined {
   const [, resource] = USES.exec(name) ?? [];
   if (resource !== undefined) return { kind: 'uses', resource };

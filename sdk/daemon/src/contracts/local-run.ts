@@ -138,7 +138,7 @@ export interface FoundFile {
   readonly needsBackup?: boolean;
   /**
    * The fingerprints in `results` whose files get a backup before they are replaced, even without `needsBackup`. These
-   * files are a playlist's segments, left over from an earlier input that had the same name as this one. Since 0.13.0.
+   * files are a playlist's segments, left over from an earlier input that had the same name as this one.
    */
   readonly inherited?: readonly string[] | undefined;
   /** The watch's output folder; absolute. The job never creates it, and fails as `output_folder` while it is missing. */
@@ -231,7 +231,7 @@ export interface FinishedFile {
   readonly replaces: boolean;
   /**
    * True if a playlist among a watch's results refers to this file. Its content must then end up at `to`, and not under
-   * another name. Since 0.13.0.
+   * another name.
    */
   readonly isSegment?: boolean;
   /** The file's device and inode, which a rename keeps. A reboot may change the device. */

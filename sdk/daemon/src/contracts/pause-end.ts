@@ -18,7 +18,7 @@ export interface PauseEnd {
   readonly until: string;
   /**
    * The host's uptime at the end of the pause. A reboot resets the uptime, but cannot end the pause early, because this
-   * value is at least the pause's length. Since 0.5.0.
+   * value is at least the pause's length.
    */
   readonly untilUptimeSec?: number;
 }

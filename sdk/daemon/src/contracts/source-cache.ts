@@ -26,10 +26,7 @@ import { type BridgeStatusFile, readHostFile } from './host-files.js';
 const DEFAULT_SOURCE_CACHE_BYTES = 10 * 1024 ** 3;
 /** The suffix of an entry that is being written. */
 export const UNFINISHED_SOURCE = '.part';
-/**
- * The suffix of an entry's content file. It has no dot, because version 0.3.0 would otherwise take the file for an
- * entry, and could truncate it while a session has it pinned.
- */
+/** The suffix of an entry's content file. */
 export const SOURCE_CONTENT = '-content';
 /** An unfinished entry that has not grown for this long is stalled, and another download may take it over. */
 export const STALLED_SOURCE_MS = 5_000;

@@ -39,10 +39,10 @@ export interface WorkGate {
   /** Running programs are suspended until the host may work again. Otherwise they finish. */
   readonly holdsRunning: boolean;
   /**
-   * The `[guest]` rule that suspends running work, if the owner's pause alone would let that work finish. Since 0.5.0.
+   * The `[guest]` rule that suspends running work, if the owner's pause alone would let that work finish.
    */
   readonly heldBy?: GuestCode;
-  /** The time until which `reelhost leave` waits for the gateway's jobs. Those jobs are not suspended. Since 0.7.0. */
+  /** The time until which `reelhost leave` waits for the gateway's jobs. Those jobs are not suspended. */
   readonly leavesBy?: string;
 }
 

@@ -1,6 +1,6 @@
 /**
  * Sends https requests through the proxy of the environment. A server that the proxy cannot reach, such as a gateway on
- * the LAN, is reached directly: earlier releases ignored the proxy, so their users have no entry in NO_PROXY.
+ * the LAN, is reached directly, so that it needs no entry in NO_PROXY.
  */
 import { once } from 'node:events';
 import { Agent, type RequestOptions } from 'node:https';

@@ -12,7 +12,7 @@ const FILE = 'warnings';
 
 /**
  * The opening words of each kind of warning. The code that groups warnings recognises a kind by these words. The stored
- * list has no field for the kind, because commands of earlier releases print every entry as text.
+ * list has no field for the kind.
  */
 export const WARNING_OPENINGS = {
   changedInputs: 'changed after the job was submitted: ',

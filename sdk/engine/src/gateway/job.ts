@@ -105,7 +105,7 @@ export function whyOver({ state, cancel, error }: Json): JobLost | Cancelled {
   const { why, reason } = (cancel ?? {}) as Json;
   const { code, message, class: whose } = (error ?? {}) as Json;
   if (state === 'Expired') return new JobLost(String(message ?? 'its lease has ended'));
-  // A gateway up to 0.3.0 records a hand-back as `shutting_down`.
+  // ReelBolt's protocol lacks the code `handed_back`, so a runner may hand a job back as `shutting_down`.
   const isHandedBack = code === 'handed_back' || code === 'shutting_down';
   if (state === 'Failed' && isHandedBack) return new JobHandedBack(String(message));
   if (state === 'Failed' && whose !== 'input') return new JobLost(String(message ?? 'the runner gave up'));

@@ -19,8 +19,8 @@ export interface Prospect {
   readonly runners: number;
   readonly freeSlots: number;
   /**
-   * How many runners have a free slot and report that they could start the job's task now. It is absent at gateways
-   * before 0.7.0.
+   * How many runners have a free slot and report that they could start the job's task now. It is absent at a gateway
+   * that implements only ReelBolt's specification.
    */
   readonly readyRunners?: number;
 }

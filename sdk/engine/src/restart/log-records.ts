@@ -2,8 +2,7 @@
  * Defines the stored form of a log of ops: a first object, the head, and a series of numbered records that follow it. A
  * record holds either the whole log, or only what was added, so the bytes grow linearly with the ops.
  *
- * reelhost 0.6.0 stores the log itself as the head, without a series. That release treats any other head as absent, and
- * starts over.
+ * reelhost 0.6.0 stores the log itself as the head, without a series.
  */
 import type { RunLog } from '../core/restart-state.js';
 import { hashOf } from './hash.js';

@@ -148,10 +148,7 @@ export class WorkspaceSession extends TransferSession {
     return await this.sent({ op: 'render', label, timeoutSec, path: `out/${outputName}`, args: request }, to);
   }
 
-  /**
-   * Reports `not_found` as `invalid_path`, which callers expect because our runners up to 0.2.0 sent it for an absent
-   * path.
-   */
+  /** Reports `not_found` as `invalid_path`, so that callers get one code for an absent path from every runner. */
   protected override async perform(step: Step): Promise<Json> {
     const result = await super.perform(step).catch((error: unknown) => {
       if (!(error instanceof OpFailed) || error.reason !== 'not_found') throw error;

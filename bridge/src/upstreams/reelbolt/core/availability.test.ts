@@ -31,7 +31,7 @@ describe('causes', () => {
   });
 
   it("keeps the owner's note from other gateways", () => {
-    for (const rig of [new Rig().atReelBolt(), new Rig().connected()]) {
+    for (const rig of [new Rig().atReelBolt(), new Rig().brokerUp().welcome([], { software: 'other' }).answered()]) {
       rig.input(byOwner(rig)).input(lowSpace(1)).input(pause(false));
       expect(payloads(rig)).toEqual([{ reason: 'paused_by_user' }]);
     }

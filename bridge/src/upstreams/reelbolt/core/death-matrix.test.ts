@@ -193,6 +193,7 @@ class World {
         deadAfterSec: 45,
         maxInlineBytes: 4_194_304,
         gatewayInstance: 'g',
+        software: 'reelhost-gateway',
         serverTime: '2026-07-01T00:00:00.000Z',
         resumed: [...resumed],
       },

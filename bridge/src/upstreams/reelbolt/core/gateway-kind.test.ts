@@ -1,22 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { statusOf } from './index.js';
-import { JOB, media, Rig, refOf, SESSION } from './rig.test-kit.js';
+import { JOB, media, Rig, refOf } from './rig.test-kit.js';
 
 const close = (rig: Rig): Rig => rig.running('c', 'close').mark().settled('c', '{}');
 const probed = { kind: 'brokerProbed', jobId: JOB, epoch: 1, alive: true } as const;
 
-/** Recorded from a gateway of release 0.2.0, with other ids and a shorter token. */
-const WELCOME_020 =
-  '{"v":1,"type":"welcome","id":"w","payload":{"runnerId":"d","kind":"Desktop","orgId":"o","protocolVersion":"1.0","heartbeatSec":15,"deadAfterSec":45,"maxInlineBytes":4194304,"gatewayInstance":"any-name","serverTime":"2026-12-25T21:20:00.000Z","resumed":[]}}';
-const assign020 = (payload = '') =>
+const assign = (payload = '') =>
   `{"v":1,"type":"assign","id":"a","jobId":"${JOB}","payload":{"jobType":"video.compile","leaseEpoch":1,"jobToken":"t","attempt":1,"timeoutSec":3600,"limits":{"maxOutputBytes":4294967296,"idleTimeoutSec":1800},"requires":{},"spec":{},"orgId":"o"${payload}}}`;
-const at020 = () => new Rig().brokerUp().input({ kind: 'linkUpgraded', generation: 1, skewMs: 0 }).text(WELCOME_020);
 
 describe('after the answer to close [RB-JOB-08]', () => {
-  it('a gateway of 0.2.0 gets complete at once', () => {
-    expect(close(at020().text(assign020()).input(probed)).types).toEqual(['op.response', 'complete']);
-  });
-
   it("ReelBolt's gateway gets complete only after 6 s, and a heartbeat frees the slot at once", () => {
     const rig = close(new Rig().atReelBolt().answered().held()).sessionGone();
     expect(rig.types).toEqual(['op.response', 'heartbeat']);
@@ -26,20 +18,13 @@ describe('after the answer to close [RB-JOB-08]', () => {
     expect(rig.advance(15_000).state.jobs.size).toBe(0);
   });
 
-  it('a gateway with only one of the two signs of our old releases gets no complete at once', () => {
-    const namesSession = at020().text(assign020().replace('"payload"', `"sessionId":"${SESSION}","payload"`));
-    const wholeSeconds = new Rig().atReelBolt().text(assign020());
-    for (const rig of [namesSession, wholeSeconds]) expect(close(rig.input(probed)).types).toEqual(['op.response']);
-  });
-
   it.each([
-    ['reelhost-gateway', '00Z', ['op.response', 'complete']],
-    ['other', '00.000Z', ['op.response']],
-    [7, '00.000Z', ['op.response', 'complete']],
-  ])('welcome.software %s counts for more than the format of serverTime', (software, seconds, types) => {
-    const welcome = WELCOME_020.replace('00.000Z"', `${seconds}","software":${JSON.stringify(software)}`);
-    const rig = new Rig().brokerUp().input({ kind: 'linkUpgraded', generation: 1, skewMs: 0 }).text(welcome);
-    expect(close(rig.text(assign020()).input(probed)).types).toEqual(types);
+    ['reelhost-gateway', ['op.response', 'complete']],
+    ['other', ['op.response']],
+    [undefined, ['op.response']],
+  ])('only welcome.software tells our gateway from others: %s', (software, types) => {
+    const rig = new Rig().brokerUp().welcome([], { software, serverTime: '2026-12-25T21:20:00.000Z' });
+    expect(close(rig.text(assign()).input(probed)).types).toEqual(types);
   });
 
   it('a lost answer is repeated without complete', () => {
@@ -74,8 +59,10 @@ it.each([
 
 it('status shows the names of a job as printable text, also after a restart, and wrong ones cost no job', () => {
   const shown = (display: unknown) => {
-    const { state, now } = at020()
-      .text(assign020(`,"display":${JSON.stringify(display)}`))
+    const { state, now } = new Rig()
+      .brokerUp()
+      .welcome()
+      .text(assign(`,"display":${JSON.stringify(display)}`))
       .input(probed)
       .reborn();
     return statusOf(state, now).jobs.map((job) => job.display);
@@ -97,8 +84,10 @@ it.each([
     { name: `p · ${'w'.repeat(196)}`, org: 'Acme' },
   ],
 ])('the session carries the names of its job, also after a restart: %#', (display, names) => {
-  const rig = at020()
-    .text(assign020(`,"display":${JSON.stringify(display ?? null)}`))
+  const rig = new Rig()
+    .brokerUp()
+    .welcome()
+    .text(assign(`,"display":${JSON.stringify(display ?? null)}`))
     .input(probed)
     .op('op-1');
   expect(rig.did('openSession')[0].names).toEqual(names);

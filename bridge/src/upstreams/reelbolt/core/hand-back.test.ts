@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { readAssignment, statusOf } from './index.js';
+import { statusOf } from './index.js';
 import { JOB, media, Rig, SESSION } from './rig.test-kit.js';
 
 const NEXT = '00000000-0000-4000-8000-00000000000c';
@@ -67,25 +67,9 @@ it('cancelled work is still rejected after a restart of the bridge, until the sa
   expect(rig.reborn().state.cancelledWork.size).toBe(0);
 });
 
-it('a bridge that reads every row as a job, as 0.4.0 does, drops the row of cancelled work', () => {
-  const { records } = named().held().input(cancel);
-  const { id, text } = records.find((row) => row.id !== JOB);
-  const job = readAssignment(text);
-  const rig = new Rig();
-  rig.state.jobs.set(job.jobId, job);
-  expect(rig.advance(0).records).toEqual([{ id, validUntil: 0, text: null }]);
-  expect(rig.did('closeSession')).toEqual([]);
-});
-
-it('a gateway up to 0.3.0 gets its job back at pause --now, also from a bridge that has just restarted', () => {
+it('our gateway gets its job back at pause --now, also from a bridge that has just restarted', () => {
   const rig = new Rig().connected().held().running('op-1').reborn().input(pauseNow);
   expect(rig.did('closeSession')).toMatchObject([{ reason: 'handed_back' }]);
-});
-
-it('a gateway up to 0.3.0 gets a code for which it quarantines nobody', () => {
-  const rig = new Rig().connected().held().running('op-1').input(cancel).sessionGone();
-  expect(ends(rig)).toEqual(['fail']);
-  expect(rig.of('fail')).toMatchObject([{ payload: { class: 'runner', code: 'shutting_down', retryable: true } }]);
 });
 
 describe("at ReelBolt's gateway", () => {

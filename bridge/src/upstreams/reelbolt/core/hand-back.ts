@@ -13,7 +13,6 @@
 import { announceDrain } from './availability.js';
 import { endJob, failure } from './endings.js';
 import { hasWorkLeft, isReplayed } from './phase.js';
-import { writeCancelledWork } from './records.js';
 import { type Assignment, HANDED_BACK } from './state.js';
 import { dropRow, type StepContext } from './step-context.js';
 
@@ -39,7 +38,7 @@ export function ownerCancelled(context: StepContext, jobId: string, epoch: numbe
     const work = { workId: job.workId ?? jobId, rejectUntil: now + REJECT_CANCELLED_MS };
     state.cancelledWork.set(work.workId, work.rejectUntil);
     const id = rowIdOf(work.workId);
-    rows.push({ id, validUntil: work.rejectUntil, text: writeCancelledWork(id, work) });
+    rows.push({ id, validUntil: work.rejectUntil, text: JSON.stringify(work) });
     // Send `drain` now, so that it precedes the `fail`, which this step may also send.
     announceDrain(context);
   }

@@ -107,7 +107,7 @@ export class OpenLink {
   /** Since when a large message of the gateway has been arriving. */
   receivingSince: number | null = null;
   /** Whether the gateway is reelhost's own, judging by its `welcome`. See gateway-kind.ts. */
-  gatewayKind: 'own' | 'maybeOwn' | 'other' = 'other';
+  gatewayKind: 'own' | 'other' = 'other';
   /** The replica of the gateway that this connection has reached. */
   gatewayInstance = '';
   /** The time until which the gateway may still resend the ops of resumed jobs. */

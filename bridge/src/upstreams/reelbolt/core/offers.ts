@@ -46,7 +46,6 @@ type AssignMessage = Extract<GatewayMessage, { type: 'assign' }>;
 export function assigned(context: StepContext, message: AssignMessage): void {
   const { state, now } = context;
   const { jobId, payload } = message;
-  state.assignsNameSessions ||= message.sessionId !== undefined;
   const job = jobOf(message, now, isOwnGateway(state));
   const held = state.jobs.get(jobId);
   const offered = state.offers.get(jobId);
@@ -65,7 +64,7 @@ export function assigned(context: StepContext, message: AssignMessage): void {
   if (refusal !== null) return reject(context, message.id, job, refusal);
   const link = openLink(state);
   const required: unknown[] = [payload.requires['ops']].flat();
-  // A task without an executor may still be assigned, because a gateway before 0.7.0 ignores `blockedOps`.
+  // A task without an executor may still be assigned, because `blockedOps` can cross an `assign` in transit.
   if (link !== null && absentTaskOps(state).some((op) => required.includes(op))) {
     link.hasRejectedTask = true;
     return reject(context, message.id, job, { reason: 'busy', message: 'no executor serves the task now' });

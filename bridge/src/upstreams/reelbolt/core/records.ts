@@ -1,4 +1,4 @@
-/** Writes and reads the journal's rows for assignments and cancelled work. */
+/** Writes the journal's rows for assignments, and reads those and the rows for cancelled work. */
 import { RESTART_MARGIN_MS } from '../../../core/upstream.js';
 import type { Assignment, CancelledWork } from './state.js';
 
@@ -16,14 +16,6 @@ export function writeAssignment(job: Assignment): string {
 export function readAssignment(text: string): Assignment {
   const job: Assignment = JSON.parse(text);
   return { ...job, parked: [], leaseUntil: job.leaseUntil - RESTART_MARGIN_MS };
-}
-
-/**
- * Serialises the record that the owner has cancelled some work. The row also looks like a job with an expired lease.
- * After a downgrade, a bridge up to 0.4.0, which reads every row as a job, therefore drops it.
- */
-export function writeCancelledWork(rowId: string, work: CancelledWork): string {
-  return JSON.stringify({ ...work, jobId: rowId, leaseUntil: 0, session: null });
 }
 
 export function readRow(text: string): Assignment | CancelledWork {

@@ -143,8 +143,6 @@ export class BridgeState {
   dialledAt = 0;
   /** An older connection that stays open until the next `welcome`. See handover.ts. */
   retired: number | null = null;
-  /** True once an `assign` has had a `sessionId`, which reelhost's early gateways never send. See gateway-kind.ts. */
-  assignsNameSessions = false;
   isPausedByGateway = false;
   /** The owner has run `pause --now`. See hand-back.ts. */
   isPausedNow = false;

@@ -85,7 +85,7 @@ export function sendTerminal(context: StepContext, job: Assignment, terminal: Te
     send(context, { type: 'complete', ...ids, payload: { ...fence, outcome: terminal.outcome } });
   } else {
     const { failClass, message, retryable } = terminal;
-    // Gateways up to 0.3.0 do not know the code `handed_back`, and would count it towards a quarantine.
+    // The code `handed_back` is our extension, so any other gateway gets the specification's `shutting_down`.
     const isUnknown = terminal.code === HANDED_BACK && openLink(context.state)?.gatewayKind !== 'own';
     const code = isUnknown ? 'shutting_down' : terminal.code;
     send(context, { type: 'fail', ...ids, payload: { ...fence, class: failClass, code, message, retryable } });

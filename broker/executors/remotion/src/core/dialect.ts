@@ -4,7 +4,7 @@
  *
  * - `reelbolt`: ReelBolt's engine. It expects its own project layout, and sends arguments that need `respelled`.
  * - `released`: `@reelhost/engine`. It gets the entry kind `directory` for `dir`, and the error code `invalid_path` for
- *   `not_found`, because versions up to 0.2.0 pass both on to their callers unchanged.
+ *   `not_found`, which openapi.json promises for its template, `remotion-basic`.
  * - `plain`: any other client.
  */
 export type Dialect = 'reelbolt' | 'released' | 'plain';

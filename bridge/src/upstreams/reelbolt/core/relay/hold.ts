@@ -12,7 +12,7 @@
 import type { HoldState } from '../../../../core/work.js';
 import { log, type StepContext } from '../step-context.js';
 import { closeAbandoned, closeCall, failCall, SERVER_STOP_MS } from './call-ends.js';
-import { type Call, callsIn, hasUses, modelCalls, type Relay, serverLoad } from './relay-state.js';
+import { type Call, callsIn, modelCalls, type Relay, serverLoad } from './relay-state.js';
 
 const POLL_MS = 200;
 /**
@@ -86,13 +86,13 @@ export function holdAnswered(
   const { hold } = relay;
   if (hold.question === null || ticket !== hold.tickets) return;
   const { waiters } = hold.question;
-  const isGranted = state === 'held' || (state === 'unsupported' && !hasUses(relay));
+  const isGranted = state === 'held';
   hold.question = null;
   hold.isWanted = state === 'wanted' || state === 'refused';
   hold.blocker = isGranted ? null : message;
   // If this hold request listed waiting model requests, send another one even if none waits any more. The broker keeps
   // a model request in its queue until a later hold request omits it.
-  if (state !== 'unknown') hold.mustAsk = waiters.length > 0 && state !== 'unsupported';
+  if (state !== 'unknown') hold.mustAsk = waiters.length > 0;
   if (state === 'refused') {
     // End the running calls, because the bridge has no hold and a job may be using the resources.
     for (const call of modelCalls(relay)) failCall(context, relay, call, { code: 'busy', message });
@@ -100,12 +100,7 @@ export function holdAnswered(
     hold.mayExist = false;
   }
   for (const call of callsIn(relay, 'waiting')) {
-    if (isGranted) {
-      if (call.number === waiters[0] && mayStart(context, relay, call)) startCall(context, relay, call);
-    } else if (state === 'unsupported') {
-      log(context, 'error', 'model.hold_failed', { reason: message });
-      failCall(context, relay, call, { code: 'disabled', message });
-    }
+    if (isGranted && call.number === waiters[0] && mayStart(context, relay, call)) startCall(context, relay, call);
   }
   const haveWaitersChanged = state !== 'unknown' && waitersOf(relay).join() !== waiters.join();
   hold.askAt = context.now + (haveWaitersChanged ? 0 : POLL_MS);

@@ -304,12 +304,6 @@ test('an incomplete answer ends with an error after its text, and counts as fail
   expect(statusOf(rig.state, rig.now).model).toMatchObject({ served: 0, failed: 1 });
 });
 
-test('a broker without holds serves only a relay without resources', () => {
-  const [plain, sharing] = [relaying({}), relaying()];
-  expect([plain.ask('a', 'unsupported'), sharing.ask('a', 'unsupported')]).toEqual([1, undefined]);
-  expect(sharing.errors()).toEqual(['a disabled']);
-});
-
 test('a new list renews the connection only after a minute without requests, and the kind of server stays', () => {
   const { rig, ask, finish, count } = relaying();
   const call = ask('a');

@@ -1,2 +1,0 @@
-export { TASKS } from '../dist/deprecated.js';
-export * from '../dist/main.js';
