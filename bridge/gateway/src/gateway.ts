@@ -13,7 +13,7 @@ import type { WebSocket } from 'ws';
 import { privateAuthorityIn } from './auth/authority.js';
 import { publicKeyOf } from './auth/credentials.js';
 import { type Components, compose } from './compose.js';
-import { answerFilesCall } from './files/index.js';
+import { answerFilesCall } from './files/files-api.js';
 import { metricsText } from './fleet/metrics.js';
 import { Front } from './http/front.js';
 import { type HttpAnswer, json } from './http/http-answer.js';

@@ -7,6 +7,7 @@ import { goldenMessages } from '@reelhost/conformance';
 import { expect, it } from 'vitest';
 import * as protocol from './index.js';
 import { BROKER_FAILURES, ERROR_CODES, JSON_LIMITS } from './index.js';
+import { DEFAULT_INSPECT_LIMIT, DEFAULT_JOB_TIMEOUT_MS, VALUE_LIMITS } from './limits.js';
 
 const FILE = '../../conformance/constants.json';
 const JOB_STATES = [
@@ -23,7 +24,7 @@ const SESSION_STATES = ['open', 'closing', 'closed', 'lost'] satisfies protocol.
 /** `MAX_FRAME_BYTES_EXTENSION` becomes `max_frame_bytes` of reelhost.1. */
 function limits(): Record<string, Record<string, unknown>> {
   const found: Record<string, Record<string, unknown>> = { v1: {}, 'reelhost.1': {} };
-  for (const [name, value] of Object.entries(protocol).sort()) {
+  for (const [name, value] of Object.entries({ ...protocol, DEFAULT_INSPECT_LIMIT, DEFAULT_JOB_TIMEOUT_MS }).sort()) {
     if (typeof value !== 'number' || !/^(MAX|DEFAULT)_/.test(name)) continue;
     const level = name.endsWith('_EXTENSION') ? 'reelhost.1' : 'v1';
     (found[level] as Record<string, unknown>)[name.replace(/_EXTENSION$/, '').toLowerCase()] = value;
@@ -64,6 +65,6 @@ it('has the limits, codes, states and types of the product', async () => {
 
 it('admits a value of 32 levels under VALUE_LIMITS, as every release and our broker do', () => {
   const nested = (levels: number): string => `${'['.repeat(levels - 1)}0${']'.repeat(levels - 1)}`;
-  expect(protocol.checkJson(nested(32), protocol.VALUE_LIMITS)).toBeUndefined();
-  expect(protocol.checkJson(nested(33), protocol.VALUE_LIMITS)).toBeDefined();
+  expect(protocol.checkJson(nested(32), VALUE_LIMITS)).toBeUndefined();
+  expect(protocol.checkJson(nested(33), VALUE_LIMITS)).toBeDefined();
 });

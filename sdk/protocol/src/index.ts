@@ -19,15 +19,9 @@ export type {
   WireError,
 } from './broker-messages.js';
 export { JOB_STATES, SESSION_STATES } from './broker-messages.js';
-export { ProtocolViolation, type Push, readPush, readWireError } from './broker-reader.js';
-export { type OptionsResult, readOptions } from './enqueue-options.js';
-export {
-  Envelope,
-  type EnvelopeResult,
-  isBoundedText,
-  readEnvelope,
-  readEnvelopeText,
-} from './envelope.js';
+export { type Push, readPush, readWireError } from './broker-reader.js';
+export type { OptionsResult } from './enqueue-options.js';
+export { Envelope, type EnvelopeResult, readEnvelope, readEnvelopeText } from './envelope.js';
 export {
   BROKER_FAILURES,
   type BrokerFailure,
@@ -36,7 +30,6 @@ export {
   type ErrorRow,
   type Fault,
 } from './error-codes.js';
-export { readProgress } from './extension-requests.js';
 export { encodeFrame, encodeFrames, FrameReader } from './frame-codec.js';
 export {
   type ExecutorPolicy,
@@ -51,24 +44,11 @@ export {
 export type { DemandView, ResourcesView, WaitingView } from './inspection-replies.js';
 export { isJobId, occurrenceJobId, partsQueue, submissionJobId, wholeOfQueue } from './job-ids.js';
 export { sameJson } from './json/equality.js';
-export {
-  type Encodable,
-  type JsonObject,
-  type JsonValue,
-  quote,
-  RAW_NULL,
-  RawJson,
-  raw,
-  stringify,
-} from './json/raw.js';
+export { type Encodable, type JsonObject, type JsonValue, quote, RawJson, raw, stringify } from './json/raw.js';
 export { checkJson, type ExcessReason } from './json/scanner.js';
 export { isWithin } from './json/text.js';
-export { MalformedJson } from './json/tokens.js';
 export {
   DEFAULT_CLOSE_GRACE_MS,
-  DEFAULT_INSPECT_LIMIT,
-  DEFAULT_JOB_TIMEOUT_MS,
-  DEFAULT_QUEUE,
   JSON_LIMITS,
   JSON_LIMITS_EXTENSION,
   type JsonLimits,
@@ -115,17 +95,15 @@ export {
   MAX_TYPE_BYTES,
   MAX_USED_RESOURCES,
   MAX_WATCHED_JOBS,
-  maxBufferedBytes,
   REQUEST_LIMITS,
   REQUEST_LIMITS_EXTENSION,
   type RequestLimits,
   SECRET_PREFIX,
-  VALUE_LIMITS,
   VALUE_LIMITS_EXTENSION,
 } from './limits.js';
 export { encode, encodeError, type MessageFields } from './message-writer.js';
 export { isForeign, type Owned, ownershipFault, ownUser } from './ownership.js';
-export { type FaultCause, type MalformedReason, type ProtocolFault, protocolFault } from './protocol-faults.js';
+export type { FaultCause, MalformedReason, ProtocolFault } from './protocol-faults.js';
 export { redactLine } from './redaction.js';
 export {
   type ConnectionMode,
@@ -135,7 +113,6 @@ export {
   type Failed,
   type FailureReport,
   type Hello,
-  INSPECTABLE,
   type Inspect,
   type Inspectable,
   type ProgressReport,

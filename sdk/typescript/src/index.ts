@@ -2,8 +2,6 @@
 export {
   type HostPolicy,
   type Inspectable,
-  InvalidSocketPath,
-  isJobId,
   JOB_STATES,
   type JsonObject,
   type JsonValue,
@@ -11,7 +9,6 @@ export {
   type ProgressReport,
   partsQueue,
   RawJson,
-  RESOURCE_NAME,
   type ResourcesView,
   raw,
   readSessionOrder,
@@ -54,7 +51,7 @@ export {
 export type { EventListener, Executor, ExecutorOptions, ExecutorState, StuckPolicy } from './executor.js';
 export type { ConnectionTerms } from './hello-reply.js';
 export type { CancelReply, JobHandle } from './job-handle.js';
-export { createExecutor, DEFAULT_ABORT_GRACE_MS, DEFAULT_STOP_GRACE_MS } from './local-executor.js';
+export { createExecutor } from './local-executor.js';
 export type { SessionOp, SessionOps } from './session-task.js';
 export type { JobLog, TaskContext } from './task-context.js';
 export {

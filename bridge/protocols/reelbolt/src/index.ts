@@ -9,7 +9,20 @@ export type { Assign, Cancel, GatewayHeartbeat, Welcome } from './gateway-messag
 export * from './hello-signature.js';
 export { type GatewayMessage, type Inbound, type Malformed, type RunnerMessage, readInbound } from './inbound.js';
 export * from './limits.js';
-export * from './names.js';
+export {
+  CLOSE_CODES,
+  type CloseCode,
+  CONNECT_PATH,
+  CONTAINER_JOB_TYPE,
+  CONTAINER_MODES,
+  type Direction,
+  JOB_TYPES,
+  type JobType,
+  type MessageType,
+  PROTOCOL_VERSION,
+  type RejectReason,
+  SUBPROTOCOL,
+} from './names.js';
 export {
   type DraftOf,
   type GatewayDraft,
@@ -17,6 +30,6 @@ export {
   type Written,
   writeOutbound,
 } from './outbound.js';
-export { isJsonObject, type JsonObject, memberText, RawJson, skipSpace, stringEnd } from './raw-json.js';
+export { isJsonObject, type JsonObject, memberText, RawJson } from './raw-json.js';
 export type { Auth, Capabilities, Fence, Hello, OpError } from './runner-messages.js';
 export * from './versions.js';
