@@ -8,10 +8,12 @@ import { closeSync, existsSync, lstatSync, openSync, renameSync, rmSync, statSyn
 import { dirname, join } from 'node:path';
 import { flushFolderSync } from '@reelhost/daemon/platform/flush';
 import { Refusal } from '@reelhost/daemon/process/refusal';
+import { scheduleOrderId } from '@reelhost/protocol/internal';
 import SQLite from 'better-sqlite3';
 import type { Identity, StoredState } from '../core/index.js';
 import { type Durability, Journal } from './journal.js';
 import { DamagedJournalError } from './schema.js';
+import { setOrdersAside } from './stranded-orders.js';
 import { InUseMarker, type LostLog, readMarker, setForeignLogAside } from './use-mark.js';
 
 export interface OpenedJournal extends Pick<Identity, 'instance' | 'generation'> {
@@ -46,6 +48,8 @@ export function openJournal(stateDirectory: string, durability: Durability, stam
   } catch (error) {
     if (!isDamage(error)) throw error;
     const aside = `${path}.damaged-${stamp}`;
+    // Move the orders first, because a start that finds no journal would remove them.
+    setOrdersAside(stateDirectory, stamp);
     for (const suffix of FILES) {
       if (statSync(path + suffix, { throwIfNoEntry: false }) !== undefined) renameSync(path + suffix, aside + suffix);
     }
@@ -102,6 +106,7 @@ function open(path: string, durability: Durability, stamp: string): Omit<OpenedJ
     // Lock out earlier brokers before loading. Otherwise one of them could commit jobs that this broker has not loaded.
     const generation = journal.claim();
     const state = journal.load();
+    if (lost !== null) setOrdersAside(dirname(path), stamp, lostAmong(journal, state));
     return { journal, path, state, nextSeq: journal.nextSeq(), instance, generation, lost, mark: marker };
   } catch (error) {
     journal?.close();
@@ -110,6 +115,12 @@ function open(path: string, durability: Durability, stamp: string): Omit<OpenedJ
     if (statSync(path).size === 0) rmSync(path);
     throw error;
   }
+}
+
+/** Returns a function that selects the ids of the orders that neither a job nor a schedule of the journal has. */
+function lostAmong(journal: Journal, { schedules }: StoredState): (ids: readonly string[]) => Set<string> {
+  const scheduled = new Set(schedules.map(({ definition }) => scheduleOrderId(definition.args)));
+  return (ids) => journal.missingAmong(ids.filter((id) => !scheduled.has(id)));
 }
 
 /**
