@@ -5,12 +5,13 @@
  */
 import { existsSync, lstatSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { basename, dirname, join, resolve } from 'node:path';
+import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { type BrokerAddressFile, readHostFile } from '@reelhost/daemon/contracts/host-files';
 import { isSocketBorrowed } from '@reelhost/daemon/fs/borrowed-socket';
 import { processMark } from '@reelhost/daemon/platform/processes';
 import { resolveSocketPath } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { currentFolder, requireUtf8Arguments } from './utf8-names.js';
 
 /** The absolute paths of one installation. */
 export interface HostPaths {
@@ -53,7 +54,7 @@ export function configPath(option?: string, env: NodeJS.ProcessEnv = process.env
  */
 export function socketInHome(env: NodeJS.ProcessEnv = process.env): string | undefined {
   const home = env['REELHOST_HOME'] ?? '';
-  return home === '' || (env['TAY_SOCKET_PATH'] ?? '') !== '' ? undefined : join(resolve(home), 'run', 'tay.sock');
+  return home === '' || (env['TAY_SOCKET_PATH'] ?? '') !== '' ? undefined : join(absolute(home), 'run', 'tay.sock');
 }
 
 /** The paths of a host that may be running. */
@@ -182,7 +183,7 @@ function baseFolder(
   ofSystem: string,
 ): string {
   const home = env['REELHOST_HOME'];
-  if (home !== undefined && home !== '') return join(resolve(home), name);
+  if (home !== undefined && home !== '') return join(absolute(home), name);
   if (xdg !== undefined && xdg !== '') return join(xdg, 'reelhost');
   if (isSystem()) return ofSystem;
   if (process.platform === 'darwin') return join(homedir(), 'Library', 'Application Support', 'reelhost');
@@ -198,11 +199,19 @@ function socketPath(option: string | undefined, env: NodeJS.ProcessEnv): string 
   }
 }
 
-/** Expands `~/x` like a shell. Other relative paths are resolved against `from`, by default the working directory. */
-export function expandHome(path: string, from: string = process.cwd()): string {
+/**
+ * Expands `~/x` like a shell. Other relative paths are resolved against `from`, by default the working directory.
+ * @throws CommandError usage if the path is not UTF-8
+ */
+export function expandHome(path: string, from?: string): string {
+  if (path.includes('\ufffd')) requireUtf8Arguments();
   if (path === '~') return homedir();
   if (path.startsWith('~/')) return join(homedir(), path.slice(2));
-  return resolve(from, path);
+  return absolute(path, from);
+}
+
+function absolute(path: string, from?: string): string {
+  return isAbsolute(path) ? resolve(path) : resolve(from ?? currentFolder(), path);
 }
 
 export function isFolder(path: string): boolean {

@@ -1,7 +1,6 @@
 /** Implements `reelhost report`, which writes a day's report as an HTML file, and prints a short summary. */
 import { writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { resolve } from 'node:path';
 import { withBroker } from '../client/connect/broker-access.js';
 import { readHistory } from '../client/jobs/history.js';
 import { readUniqueIds } from '../client/jobs/unique-ids.js';
@@ -45,7 +44,7 @@ export async function report(options: ReportOptions): Promise<number> {
     day,
   );
   const weekday = start.toLocaleDateString('en', { weekday: 'long' });
-  const file = options.out === undefined ? resolve(`reelhost-${date}.html`) : expandHome(options.out);
+  const file = expandHome(options.out ?? `reelhost-${date}.html`);
   try {
     writeFileSync(file, reportPage({ title: `${weekday}, ${date}`, host: hostname(), day, jobs, summary }, formatId));
   } catch (cause) {

@@ -11,8 +11,8 @@ import { type BrokerClient, raw } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connect/connection.js';
 import { submitter } from '../client/jobs/job-options.js';
 import type { ScheduleEntry } from '../client/jobs/schedule-list.js';
+import { requireUtf8Arguments } from '../config/utf8-names.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { hasUndecodedArgument } from '../run/environment.js';
 import { type CommandFlags, commandOrder, refuseOutputs, serveCommands } from '../submit/command-job.js';
 import { refuseDescriptorsIn } from '../submit/descriptor-paths.js';
 import { requireDemands } from '../submit/job-demands.js';
@@ -83,8 +83,7 @@ function scheduledCommand(
   flags: CommandFlags,
   openHost: OpenHost,
 ): ScheduledWork {
-  if (hasUndecodedArgument())
-    throw new CommandError(ExitCode.usage, 'an argument is not UTF-8, which all arguments of a job must be');
+  requireUtf8Arguments();
   const order = { ...commandOrder(argv, env, flags), stdin: undefined };
   const declare = async (declaration: Declaration, before: ScheduleEntry | undefined): Promise<void> => {
     const client = await openHost();

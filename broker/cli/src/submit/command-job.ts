@@ -14,6 +14,7 @@ import type { JobFlags } from '../client/jobs/job-options.js';
 import { isUpAlive, isUpStopping, readUpStatus } from '../client/state-dir/status-file.js';
 import { stepOf } from '../client/steps/step-request.js';
 import { COMMAND_PARTS, defined } from '../config/part.js';
+import { currentFolder } from '../config/utf8-names.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { printNotice } from '../terminal/terminal.js';
 import { refuseDescriptors } from './descriptor-paths.js';
@@ -51,10 +52,9 @@ export function commandOf(
   warn: (warning: string) => void,
 ): OrderedCommand {
   const [program = ''] = argv;
-  const cwd = process.cwd();
+  const cwd = currentFolder();
   if (/^\w+=/.test(program) && !existsSync(program))
     throw new CommandError(ExitCode.usage, 'set variables before "reelhost", or with --env NAME=VALUE');
-  if (!existsSync(cwd)) throw new CommandError(ExitCode.usage, 'the name of the current folder is not UTF-8');
   const problem = whyNoProgram(program, env);
   // Allow a missing program with `--after` or `--step`, because a dependency may build it, and a replayed step does not
   // run it.

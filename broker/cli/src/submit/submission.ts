@@ -3,8 +3,8 @@ import { TWO_INPUTS } from '@reelhost/daemon/contracts/job-placeholders';
 import { type BrokerClient, raw } from '@reelhost/sdk';
 import { inspect, requireStateDir } from '../client/connect/connection.js';
 import { stepOf } from '../client/steps/step-request.js';
+import { requireUtf8Arguments } from '../config/utf8-names.js';
 import { usage } from '../exit-codes.js';
-import { hasUndecodedArgument } from '../run/environment.js';
 import { printNotice } from '../terminal/terminal.js';
 import { countJobs, parseArgumentLines, readInput } from './arguments.js';
 import { commandBatch } from './command-batch.js';
@@ -60,7 +60,7 @@ export async function readSubmission(
   flags: SubmissionFlags,
   openHost: OpenHost,
 ): Promise<Submission | undefined> {
-  if (hasUndecodedArgument()) throw usage('an argument is not UTF-8, which all arguments of a job must be');
+  requireUtf8Arguments();
   const env = readEnvFlags(flags.env);
   const step = stepOf(flags);
   const stdin =

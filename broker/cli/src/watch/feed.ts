@@ -156,7 +156,7 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
         JSON.stringify(values[key]).slice(1, -1),
       );
       const named = await jobOptions(client, { ...flags, name: file.name });
-      const options = { ...named, ...submitter(), ...(out && { cwd: out }) };
+      const options = { ...named, ...submitter(out || undefined) };
       return client.enqueue({ ...options, id, task, args: raw(text) });
     },
   };

@@ -5,6 +5,7 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { isSameFile } from '@reelhost/chunked/internal';
 import { expandHome } from '../config/paths.js';
+import { requireUtf8Folder } from '../config/utf8-names.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import type { Feed, FeedFlags } from './feed.js';
 import { FolderPresence, type WatchPaths } from './folder-presence.js';
@@ -108,6 +109,7 @@ export function expectedPath(path: string): string {
     if (target === undefined) [existing, rest] = [dirname(existing), join(basename(existing), rest)];
     else [existing, links] = [target, links + 1];
   }
+  requireUtf8Folder(existing);
   return join(realpathSync(existing), rest);
 }
 

@@ -3,6 +3,7 @@
 import { MAX_JOB_TIMEOUT_MS, MAX_JOB_TIMEOUT_MS_EXTENSION } from '@reelhost/protocol';
 import { type JobLabels, labelsOf, MAX_JOB_NAME_BYTES } from '@reelhost/protocol/internal';
 import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
+import { currentFolder } from '../../config/utf8-names.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { formatDuration } from '../../terminal/amounts.js';
 import { findJobs, singleJobIds } from './job-ids.js';
@@ -26,8 +27,8 @@ export interface JobFlags extends JobLabels {
 export type JobOptions = Omit<EnqueueRequest, 'task' | 'args'>;
 
 /** What a task's program inherits from this command. */
-export function submitter(): Pick<JobOptions, 'cwd' | 'umask'> {
-  return { cwd: process.cwd(), umask: process.umask() };
+export function submitter(cwd = currentFolder()): Pick<JobOptions, 'cwd' | 'umask'> {
+  return { cwd, umask: process.umask() };
 }
 
 /** @throws CommandError usage for an id of `--after` that names no job or several, and for too long a timeout */

@@ -7,6 +7,7 @@
  * stored does not run ffmpeg again: it only renames the remaining files.
  */
 
+import { isUtf8 } from 'node:buffer';
 import { lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { chmod, rename, rm } from 'node:fs/promises';
 import { dirname, extname, parse, resolve } from 'node:path';
@@ -43,6 +44,8 @@ export interface DeliveryTerms {
 export function behindLinks(path: string): string {
   if (lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() !== true) return path;
   statSync(path, { throwIfNoEntry: false });
+  if (!isUtf8(readlinkSync(path, 'buffer')))
+    throw new TaskError('output_folder', `the link ${path} leads to a name that is not UTF-8; rename that`);
   return behindLinks(resolve(realpathSync(dirname(path)), readlinkSync(path)));
 }
 
