@@ -3,6 +3,7 @@
 import { basename, dirname, join } from 'node:path';
 import { TOKEN_FILE_VARIABLE } from '@reelhost/daemon/contracts/offers';
 import { makeFolder } from '@reelhost/daemon/fs/durable-names';
+import { unmountedReason } from '@reelhost/daemon/platform/mount-points';
 import { bytesOf, fitStem } from '@reelhost/media/internal';
 import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
@@ -177,6 +178,8 @@ async function mayEdit(client: BrokerClient, task: string, out: unknown): Promis
 }
 
 function makeOutFolder(path: string): void {
+  const unmounted = unmountedReason(path);
+  if (unmounted !== undefined) throw new CommandError(ExitCode.unhealthy, unmounted);
   try {
     makeFolder(path);
   } catch (cause) {

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { makeFolder } from '@reelhost/daemon/fs/durable-names';
+import { unmountedReason } from '@reelhost/daemon/platform/mount-points';
 import { expandHome, isFolder, type PathOptions } from '../config/paths.js';
 import { OutMount } from './out-mount.js';
 import { stateFolderOf } from './watch-state.js';
@@ -54,6 +55,8 @@ export class FolderPresence {
       const advice = `mount it, or put any file into ${unmounted.path} if you no longer use that disk`;
       return { which: 'out', reason: `nothing is mounted on ${unmounted.path}, which held ${out}; ${advice}` };
     }
+    const reason = wasThere ? undefined : unmountedReason(out);
+    if (reason !== undefined) return { which: 'out', reason };
     try {
       if (!wasThere && (create !== undefined || isRetired)) makeLastFolder(create ?? out);
     } catch (error) {

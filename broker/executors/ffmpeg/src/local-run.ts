@@ -168,17 +168,15 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
   const verdict = await judgeArgv({ tool: 'ffmpeg', argv, session: names, version, local }, context.signal);
   if (verdict.verdict === 'deny') throw refusal(verdict, renamed);
   // Include every output in the later checks for a hung disk, even one that no argument names, such as a two-pass log.
-  disks.include(verdict.outputs.map((name) => realPath(names, name)));
+  const outputs = verdict.outputs.map((name) => realPath(names, name));
+  disks.include(outputs);
   refuseReplacedInputs(guardedOutputs(verdict.model, names), verdict, names);
   const isDry = preset?.dryRun === true;
   if (found === undefined && !isDry) refuseTakenOutputs(verdict.model, names);
 
-  requireOutFolder(order);
+  requireOutFolder(order, isDry ? [] : outputs);
   // Put the work folder beside the main output, so that its delivery needs no copy.
-  const [main] = [
-    ...guardedOutputs(verdict.model, names),
-    ...verdict.outputs.slice(-1).map((name) => realPath(names, name)),
-  ];
+  const [main] = [...guardedOutputs(verdict.model, names), ...outputs.slice(-1)];
   const beside = main === undefined || isDry ? services.environment['HOME'] : existing(dirname(main));
   const folder = join(beside ?? order.cwd, workFolderName(context.jobId));
   const forget = await turns.run('sweep', async () => noteWorkFolder(stateDir, context.jobId, folder));

@@ -1,5 +1,6 @@
 /** Lists the host's mounts, and checks whether a path lies below a mount point. */
 import { readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
 
 export interface Mount {
   readonly path: string;
@@ -15,6 +16,19 @@ export function listMounts(): Mount[] {
   try {
     const lines = readFileSync('/proc/self/mounts', 'utf8').trimEnd().split('\n');
     return lines.map(mountOf).sort((a, b) => a.path.length - b.path.length);
+  } catch {
+    return [];
+  }
+}
+
+/** Lists the mounts that /etc/fstab declares, whether or not they are mounted. The list is empty without that file. */
+export function listFstab(): Mount[] {
+  try {
+    const lines = readFileSync('/etc/fstab', 'utf8').split('\n');
+    const entries = lines.map((line) => line.trim().replace(/\s+/g, ' ')).filter((line) => !line.startsWith('#'));
+    return entries
+      .map(mountOf)
+      .flatMap(({ path, type }) => (path.startsWith('/') ? { path: resolve(path), type } : []));
   } catch {
     return [];
   }

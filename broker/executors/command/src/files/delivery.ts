@@ -5,12 +5,13 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { createReadStream, mkdirSync, rmdirSync } from 'node:fs';
 import { access, chmod, constants, readdir, realpath, stat } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { makeFolder } from '@reelhost/daemon/fs/durable-names';
 import { removeTree } from '@reelhost/daemon/fs/folder-tree';
 import { WARNING_OPENINGS } from '@reelhost/daemon/output/warnings';
 import { flushFolder } from '@reelhost/daemon/platform/flush';
+import { unmountedReason } from '@reelhost/daemon/platform/mount-points';
 import type { MediaSession } from '@reelhost/engine';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { recordOutputs } from './earlier-outputs.js';
@@ -80,7 +81,11 @@ export class Delivery {
       const problem = `out needs the folder ${this.#folder}, but a file is in the way`;
       throw new TaskError('file_error', `${problem}; move that file, or choose another out`);
     });
-    if ((await entryAt(this.#folder)) === undefined) makeFolder(this.#folder);
+    if ((await entryAt(this.#folder)) === undefined) {
+      const unmounted = unmountedReason(resolve(this.#folder));
+      if (unmounted !== undefined) throw new TaskError('file_error', unmounted);
+      makeFolder(this.#folder);
+    }
     this.#folder = await realpath(this.#folder);
     await access(`${this.#folder}/.`, constants.W_OK);
     const left = (await entryAt(this.#hidden))?.isDirectory() ? await readdir(this.#hidden).catch(() => []) : [];

@@ -63,7 +63,7 @@ export async function deliver(job: LocalJob, command: PreparedCommand, report: J
       const terms = { replaces, creator: order, mark, madeIn: dirname(run.sessionDir), notice };
       // Follow a link only if the user named it as an output, because other users may write in a watch's output folder.
       const target = found === undefined && guarded.includes(to) ? behindLinks(to) : to;
-      requireOutFolder(order);
+      requireOutFolder(order, [target]);
       const from = join(run.sessionDir, name);
       const file = await bringBeside(from, target, terms).catch((error) => throwWriteError(error, target));
       finished.push(segments?.has(name) === true ? { ...file, isSegment: true } : file);

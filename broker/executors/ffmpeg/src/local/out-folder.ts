@@ -1,18 +1,25 @@
 /**
- * Checks that a watch's output folder exists, so that an encode creates folders only below it. If that folder is
- * missing, its share may be unmounted, and a later mount would hide whatever the job wrote in its place.
+ * Keeps an encode from creating folders in place of an unmounted disk, whose next mount would hide the outputs. A
+ * watch's output folder must exist, and no job creates a folder in an empty mount point of /etc/fstab.
  */
 import { statSync } from 'node:fs';
+import { dirname } from 'node:path';
 import type { LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
+import { unmountedReason } from '@reelhost/daemon/platform/mount-points';
 import { TaskError } from '@reelhost/sdk';
 
 /**
  * Fails if the output folder is unusable. Call it right before creating missing folders.
+ * @param outputs the absolute paths that the job is about to write
  * @throws TaskError output_folder
  */
-export function requireOutFolder(order: LocalRunOrder): void {
+export function requireOutFolder(order: LocalRunOrder, outputs: readonly string[] = []): void {
   const error = outFolderError(order);
   if (error !== undefined) throw error;
+  for (const output of outputs) {
+    const reason = unmountedReason(dirname(output));
+    if (reason !== undefined) throw new TaskError('output_folder', reason);
+  }
 }
 
 /**
