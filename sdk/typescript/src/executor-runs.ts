@@ -94,6 +94,11 @@ export class ExecutorRuns {
     this.#event = event;
   }
 
+  /** The {@link Run.save} of each run that has one. */
+  get saves(): Promise<void>[] {
+    return [...this.#runs.values()].flatMap(({ save }) => save ?? []);
+  }
+
   /** The broker sent `execute`. */
   ordered(execute: Execute): void {
     const order: ExecutionOrder = {

@@ -2,4 +2,4 @@
 
 export type { ReplyWaitOptions } from './client-connection.js';
 export { RUN_SCHEDULE } from './client-requests.js';
-export { endedByStopSignal, interruptIfStopping } from './interruption.js';
+export { allowToSave, endedByStopSignal, interruptIfStopping } from './interruption.js';

@@ -1,7 +1,7 @@
 /**
  * Ends a job as interrupted, not failed, if a shutdown may have ended one of its programs. A service manager signals
  * the programs together with their executor, so they may exit through no fault of the job before the executor's grace
- * period is over.
+ * period is over. It also lets a program take longer to save its work than an aborted handler may take to end.
  */
 import { basename } from 'node:path';
 
@@ -24,6 +24,18 @@ export type InterruptWhen = 'now' | 'on_failure';
 
 /** Each job's interrupt function. The key is its abort signal, which reaches all code that starts a program for it. */
 const interrupters = new WeakMap<AbortSignal, (when: InterruptWhen) => boolean>();
+
+const saves = new WeakMap<AbortSignal, Promise<void>>();
+
+/** If the job is aborted, its handler's time to end begins only once `over` has resolved, which it must do in time. */
+export function allowToSave(jobSignal: AbortSignal, over: Promise<void>): void {
+  saves.set(jobSignal, over);
+}
+
+/** Returns the promise that {@link allowToSave} has registered for the job. */
+export function saveOf(jobSignal: AbortSignal): Promise<void> | undefined {
+  return saves.get(jobSignal);
+}
 
 /** Whether a program's exit code or signal looks as if a shutdown's signal has ended it. */
 export function endedByStopSignal(program: string, { exitCode, signal }: ProgramExit): boolean {

@@ -159,6 +159,7 @@ export class LocalExecutor implements Executor, LinkOwner {
     // Do not wait for handlers that ignore their abort signal, because only the end of this process can end them.
     await this.#until(() => table.unfinished === stuck.size, graceMs);
     interrupt();
+    await Promise.all(this.#runs.saves);
     await this.#until(() => table.unfinished === stuck.size, Math.min(this.#abortGraceMs, STOPPING_GRACE_MS) + 100);
     await this.#until(
       () => table.size === stuck.size,

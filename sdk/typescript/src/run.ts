@@ -21,7 +21,7 @@ import { jsonTextOf } from './core/json-text.js';
 import type { OutcomeFetcher } from './dependency.js';
 import { describeFailure, TaskError } from './errors.js';
 import { type ConnectionTerms, IDLE_TERMS } from './hello-reply.js';
-import { type InterruptWhen, onInterruption } from './interruption.js';
+import { type InterruptWhen, onInterruption, saveOf } from './interruption.js';
 import { JobPrograms } from './job-programs.js';
 import { type OutputSink, printingTo } from './printed-output.js';
 import { type JobLog, type TaskContext, taskContext } from './task-context.js';
@@ -194,11 +194,21 @@ export class Run {
     this.#cause = cause;
     const [code, message] = REASONS[cause];
     const graceMs = cause === 'stopping' ? Math.min(this.#graceMs, STOPPING_GRACE_MS) : this.#graceMs;
-    this.#giveUpTimer = setTimeout(() => {
+    const giveUp = (): void => {
       if (this.#handlerEnd !== undefined || this.#hooks.stuck(cause, graceMs) === 'wait') return;
       this.#end(abortReport(cause, `${message}, and did not end within ${graceMs} ms`));
-    }, graceMs);
+    };
+    const startTimer = (): void => {
+      if (!this.#ended) this.#giveUpTimer = setTimeout(giveUp, graceMs);
+    };
+    if (this.save === undefined) startTimer();
+    else void this.save.then(startTimer);
     printingTo(this.#hooks.output, () => this.#abortController().abort(new TaskError(code, message)));
+  }
+
+  /** Resolves when the job's program has had its time to save. Undefined unless the handler called `allowToSave`. */
+  get save(): Promise<void> | undefined {
+    return this.#controller && saveOf(this.#controller.signal);
   }
 
   #abortController(): AbortController {

@@ -4,6 +4,7 @@
  */
 import { dirname, join } from 'node:path';
 import { type CheckResult, skip } from '@reelhost/daemon/contracts/host-check';
+import { ORPHANED_STOP_MS, SHARED_FLAG } from '@reelhost/daemon/contracts/task-process';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 import { lacksNativeModule, NativeModuleError } from '@reelhost/daemon/process/native-module';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -103,7 +104,7 @@ async function become(what: string, load: () => Promise<unknown>, argv: string[]
   // If `up` dies, a daemon stops as on SIGTERM. The broker is the exception: it decides itself when to stop, because it
   // must outlast the executors to record their last reports.
   const orphaned = what === 'broker' ? parentGone() : undefined;
-  if (orphaned === undefined) watchParentPipe();
+  if (orphaned === undefined) watchParentPipe(argv[0] === SHARED_FLAG ? ORPHANED_STOP_MS : undefined);
   const daemon = (await load().catch(explain)) as Partial<DaemonModule>;
   if (typeof daemon.run !== 'function') throw new Error(`the module of reelhost ${what} exports no run()`);
   const code = await daemon.run(argv, orphaned);

@@ -11,11 +11,11 @@ const STOP_WITHIN_MS = 15_000;
 
 /**
  * Stops this process when the pipe from `up` closes. It does nothing unless `PARENT_PIPE_VARIABLE` is set, and it does
- * not keep the process alive.
+ * not keep the process alive. The process exits after `withinMs` at the latest.
  */
-export function watchParentPipe(env: NodeJS.ProcessEnv = process.env): void {
-  void parentGone(env).then(() => {
-    setTimeout(() => process.exit(1), STOP_WITHIN_MS).unref();
+export function watchParentPipe(withinMs = STOP_WITHIN_MS): void {
+  void parentGone().then(() => {
+    setTimeout(() => process.exit(1), withinMs).unref();
     process.kill(process.pid, 'SIGTERM');
   });
 }

@@ -23,7 +23,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { type HostStatus, readHostStatus } from '../status/host-status.js';
 import { formatDuration } from '../terminal/amounts.js';
 import { print, printJson, printNotice } from '../terminal/terminal.js';
-import { isForExecutors } from '../up/plan/executor-plan.js';
+import { isForExecutors, planCommands } from '../up/plan/executor-plan.js';
 import { checkParts } from '../up/plan/part-check.js';
 import { planParts } from '../up/plan/plan.js';
 import { lingerFault } from './linger.js';
@@ -122,8 +122,10 @@ export async function uninstallService(options: { print?: boolean; json?: boolea
 }
 
 function describeService(config: UpConfig, parts: readonly PartPlan[]): Service {
+  // Count the tasks for queued commands even if the host has none yet, because the first such command adds them.
+  const all = [...parts, ...planCommands({ config, logLevel: 'info', env: {} })];
   const longest = (kind: PartPlan['kind']): number =>
-    Math.max(0, ...parts.filter((part) => part.kind === kind).map(({ stopWithinMs }) => stopWithinMs));
+    Math.max(0, ...all.filter((part) => part.kind === kind).map(({ stopWithinMs }) => stopWithinMs));
   const kinds = ['bridge', 'watch', 'executor', 'broker'] as const;
   const stopMs = kinds.reduce((sum, kind) => sum + longest(kind), STOP_MARGIN_MS);
   if (COMMAND_FILE.includes('/_npx/')) {

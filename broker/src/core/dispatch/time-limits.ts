@@ -1,9 +1,10 @@
 /** Starts, pauses and enforces the timeout of an execution. */
 
+import { SAVE_MS } from '@reelhost/protocol/internal';
 import { stopExecution } from '../jobs/executions.js';
 import type { Execution } from '../model/execution.js';
 import { setHeld, usedMs } from '../model/run-clock.js';
-import { timeoutOf } from '../model/run-limit.js';
+import { isProgramRun, timeoutOf } from '../model/run-limit.js';
 import { after, type Core, hostTime, log, loggedIds } from '../state.js';
 import { abortSteps, afterTimeout, applyTransition, stepInterruption } from './settlement.js';
 
@@ -36,7 +37,8 @@ function timeLimitOver(core: Core, execution: Execution): void {
     execution.phase = 'stopping';
     stopExecution(core, execution, 'timeout');
     abortSteps(core, [...(execution.job.steps ?? [])], stepInterruption('its parent has timed out'));
-    if (execution.extension) return limitTime(core, execution, core.settings.timeoutGraceMs);
+    const saveMs = isProgramRun(execution.terms, execution.job.definition.task) ? SAVE_MS : 0;
+    if (execution.extension) return limitTime(core, execution, saveMs + core.settings.timeoutGraceMs);
   }
   const { job } = execution;
   log(core, 'warn', 'job.timeout', {

@@ -9,6 +9,7 @@
  */
 
 import type { ResumeEntry } from '@reelhost/protocol';
+import { SAVE_MS } from '@reelhost/protocol/internal';
 import { findSession } from '../lookup.js';
 import type { Execution } from '../model/execution.js';
 import { Hold } from '../model/hold.js';
@@ -16,7 +17,7 @@ import { instanceIdOf } from '../model/identity.js';
 import { type ExecutionTerms, reservationOf } from '../model/job.js';
 import { isExecutorOf, type Peer } from '../model/peer.js';
 import { usedMs } from '../model/run-clock.js';
-import { timeoutOf } from '../model/run-limit.js';
+import { isProgramRun, timeoutOf } from '../model/run-limit.js';
 import { after, type Core, hostTime, isDead, log } from '../state.js';
 
 const POLL_MS = 200;
@@ -133,7 +134,9 @@ export function awaitEnd(core: Core, hold: Hold, disconnectedSince = core.now.mo
   const leftMs = isAwaited({ ...terms, hasOutcome: undefined })
     ? Math.max(remainingGraceMs(core, hold), allowedMs - elapsedMs)
     : 0;
-  const until = (pid === null ? disconnectedSince : core.now.mono + leftMs) + core.settings.resumeWindowMs;
+  const saveMs = isProgramRun(terms, hold.task) ? SAVE_MS : 0;
+  const until =
+    (pid === null ? disconnectedSince : core.now.mono + Math.max(leftMs, saveMs)) + core.settings.resumeWindowMs;
   const poll = (): void => {
     if (hasStopped(core, hold)) return releaseHold(core, executionId);
     if (core.now.mono < until) {
@@ -171,7 +174,7 @@ function hasSuccessor(core: Core, { task, run }: Hold): boolean {
  *
  * - If the list shows that the work has ended, the hold is released.
  * - If the work still runs and something waits for it, the hold stays until the executor reports. That applies if
- *   {@link isAwaited} is true, the hold is linked to a session, or the job has steps.
+ *   {@link isAwaited} or {@link isProgramRun} is true, the hold is linked to a session, or the job has steps.
  * - The hold of any other running work is left to expire.
  */
 export function reconcileLeftovers(core: Core, peer: Peer, entries: readonly ResumeEntry[]): void {
@@ -181,7 +184,12 @@ export function reconcileLeftovers(core: Core, peer: Peer, entries: readonly Res
     if (entry === undefined && !isExecutorOf(peer, hold.run)) continue;
     if (entry?.state !== 'running') {
       if (entry !== undefined || hold.connection === null) releaseHold(core, id);
-    } else if (isAwaited(hold.run.terms) || hold.sessionId !== null || core.archive.countSteps(hold.jobId) > 0) {
+    } else if (
+      isAwaited(hold.run.terms) ||
+      isProgramRun(hold.run.terms, hold.task) ||
+      hold.sessionId !== null ||
+      core.archive.countSteps(hold.jobId) > 0
+    ) {
       hold.timer?.cancel();
       if (hold.connection !== null) hold.connection.inFlight--;
       hold.connection = peer;

@@ -7,6 +7,11 @@ export function limitOf(job: Job, { timeout_ms: capMs, stop_ms: stopMs = 0 }: Ru
   return capMs === undefined ? undefined : { timeoutMs: Math.min(capMs, job.definition.timeoutMs), stopMs };
 }
 
+/** Whether the executor of a `[[task]]` or of queued commands runs the job, and so gives its program time to save. */
+export function isProgramRun({ name }: ExecutionTerms, task: string): boolean {
+  return name === `task:${task}`;
+}
+
 /** The timeout of one run, in ms. */
 export function timeoutOf({ job, terms }: { readonly job: Job; readonly terms: ExecutionTerms }): number {
   return terms.limit?.timeoutMs ?? job.definition.timeoutMs;

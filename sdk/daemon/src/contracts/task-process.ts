@@ -1,9 +1,15 @@
 /**
  * Defines the messages between `reelhost up` and the one process that serves all of its tasks, over Node's IPC channel.
  */
+import { SAVE_MS } from '@reelhost/protocol/internal';
 
 /** The flag that makes `reelhost executor command` run as the shared process. */
 export const SHARED_FLAG = '--shared';
+
+/** How long jobs may run on after `up` has died, if their `stop_sec` is longer. Their programs then get SIGTERM. */
+export const ORPHANED_GRACE_MS = 15_000;
+/** How long the shared process may outlive `up`: its jobs run on, save their work, and are reported. */
+export const ORPHANED_STOP_MS = ORPHANED_GRACE_MS + SAVE_MS + 5_000;
 
 /** The values of a task's `stop_signal`. */
 export const TASK_STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;
@@ -22,8 +28,8 @@ export interface TaskStart {
 }
 
 /**
- * A message from `up` to the shared process. `stop` acts on one task as SIGTERM would: a second `stop` ends the grace
- * period of that task's running jobs.
+ * A message from `up` to the shared process. `stop` acts on one task as SIGTERM would: a second `stop` forces the
+ * stop, so that the programs of that task's running jobs get SIGTERM, and SIGKILL 2 s later.
  */
 export type TaskOrder = TaskStart | { readonly type: 'stop'; readonly part: string };
 

@@ -12,6 +12,7 @@ import { socketBeside } from '@reelhost/daemon/contracts/login-socket';
 import { FLEET_FLAGS, type Offer, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/contracts/offers';
 import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/contracts/task-sandbox';
 import { MAX_SOCKET_PATH_BYTES } from '@reelhost/protocol';
+import { SAVE_MS } from '@reelhost/protocol/internal';
 import { COMMAND_FILE } from '../../command-file.js';
 import { bencherExecutor } from '../../config/bencher-table.js';
 import type { UpConfig } from '../../config/config.js';
@@ -79,7 +80,8 @@ export function planExecutors(config: UpConfig, logLevel: string, env: NodeJS.Pr
   return [
     ...processesOf(config).map(({ block, name }) => planExecutor(block, name, host)),
     ...config.task.map((block) => (block.gateway === undefined ? planTask : planSentTask)(block, host)),
-    ...planCommands(host),
+    // A host whose owner has never queued a command needs no tasks for that.
+    ...(hasOrdersFolder(config.stateDir) ? planCommands(host) : []),
     ...planOffers(host),
   ];
 }
@@ -186,10 +188,10 @@ function planFleetProcess(
   };
 }
 
-/** Plans the two tasks that run queued commands. A host whose owner has never queued a command has neither. */
-function planCommands(host: Host): PartPlan[] {
-  const { commands, stateDir } = host.config;
-  if (!commands.enabled || !hasOrdersFolder(stateDir)) return [];
+/** Plans the two tasks that run queued commands. */
+export function planCommands(host: Host): PartPlan[] {
+  const { commands } = host.config;
+  if (!commands.enabled) return [];
   const defaults = Task.parse({ name: 'any', command: ['any'], cpu_priority: commands.cpu_priority });
   return (['plain', 'withUses'] as const).map((kind) => {
     const concurrency = kind === 'plain' ? commands.concurrency : MAX_CONCURRENCY;
@@ -289,7 +291,9 @@ export function ownArgs(
 }
 
 function planTask(block: TaskConfig, host: Host): PartPlan {
-  const base = planProcess(block, `task:${block.name}`, host);
+  // The end of the grace period brings another SIGTERM, which must not interrupt the save that the first one has begun.
+  const stopSec = block.stop_signal === 'SIGTERM' ? Math.max(block.stop_sec, SAVE_MS / 1_000) : block.stop_sec;
+  const base = planProcess({ ...block, stop_sec: stopSec }, `task:${block.name}`, host);
   const sandbox = sandboxOf(block, host.config);
   // Pass only the names of the variables with placeholders, because a value may hold a secret.
   const filled = Object.keys(block.env).filter((name) => /\{(?:uses|after)\./.test(block.env[name] ?? ''));
@@ -336,6 +340,7 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
     workingDir: dirname((host.config.source ?? host.config).file),
     isOurs: true,
     isShared: true,
+    stopWithinMs: base.stopWithinMs + SAVE_MS,
     cpuPriority: block.cpu_priority ?? host.config.guest.priority,
     ...(block.stop_signal && { stopSignal: block.stop_signal }),
   };

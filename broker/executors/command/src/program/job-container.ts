@@ -11,15 +11,11 @@ import {
   startStopTimeout,
   stopContainer,
 } from '@reelhost/daemon/process/container-run';
+import { SAVE_MS } from '@reelhost/protocol/internal';
 import type { TaskContext } from '@reelhost/sdk';
 import type { ChildOutcome } from '@reelhost/session-ops/process/child';
 import type { Launch } from './launch.js';
-
-/**
- * How long a container without `--stop-timeout` gets in total to save its work. When a job is cancelled, this time
- * consists of the 5 s that the `docker` or `podman` client gets after SIGTERM, and then Docker's default of 10 s.
- */
-const SAVE_SEC = 15;
+import { CLIENT_MS } from './save-time.js';
 
 /**
  * Calls `run` with the program's arguments. If the program starts a container, the arguments include a label for that
@@ -35,9 +31,10 @@ export async function withContainer<Outcome extends ChildOutcome>(
   const id = job.stepRules?.stable_id ?? job.jobId;
   const container = containerRunOf(launch, { stateDir: stateDirOf(job.terms), kind: 'job', id });
   if (container === undefined) return run(launch.argv);
-  // `early` replaces Docker's default stop timeout with SAVE_SEC. It is for stop requests that do not follow the 5 s
-  // wait for the `docker` or `podman` client, so that the container gets the same total time.
-  const early = { ...container, defaultStopSec: SAVE_SEC };
+  // A container without `--stop-timeout` gets as long to save as any other program. `late` is for a stop request that
+  // follows the wait for the `docker` or `podman` client, which is part of that time.
+  const early = { ...container, defaultStopSec: SAVE_MS / 1_000 };
+  const late = { ...container, defaultStopSec: (SAVE_MS - CLIENT_MS) / 1_000 };
   // `detach` ends the wait for the container, because a stopping task has a time limit. It fires once the job is
   // aborted and its task is stopping, even if the abort came from an earlier cancel.
   const detach = new AbortController();
@@ -55,7 +52,7 @@ export async function withContainer<Outcome extends ChildOutcome>(
     if (outcome.kind !== 'ended' || outcome.stopped === null) return outcome;
     const onWait = (): void => job.log.info('waiting for its container to stop');
     const options = { detach: detach.signal, clientMs: outcome.durationMs, onWait };
-    const warning = await stopContainer(detach.signal.aborted ? early : container, options);
+    const warning = await stopContainer(detach.signal.aborted ? early : late, options);
     // Do not warn if the task is stopping and the `docker` or `podman` client exited without SIGKILL, because the
     // client's exit normally means that its container has stopped.
     const isOrderlyStop = detach.signal.aborted && outcome.killedAfterMs === undefined;

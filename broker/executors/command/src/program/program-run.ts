@@ -11,6 +11,7 @@ import type { CapturedJob } from './capture.js';
 import { withContainer } from './job-container.js';
 import type { Launch } from './launch.js';
 import type { PipePool } from './output-pipes.js';
+import { awaitEarlierSave, FORCED_SAVE_MS, leftoverMsOf, noteProgram, saveMsOf } from './save-time.js';
 import { NO_DIRECTORY, startCommand, startFailure } from './start-command.js';
 import { openStdin } from './stdin.js';
 import type { StopSignal } from './stop-signal.js';
@@ -25,6 +26,8 @@ export interface CommandHost {
   readonly stopSignal?: StopSignal | undefined;
   /** Fires when the task begins to stop. */
   readonly stopping?: AbortSignal;
+  /** Fires when the task's stop is forced, as by `stop --now`. */
+  readonly forced?: AbortSignal;
   nextMarker(): string;
   /**
    * Whether a stop signal has come from outside the host. Whoever sent it has probably signalled the jobs' programs
@@ -48,14 +51,6 @@ export interface Enclosure {
   watch?(tree: ProcessTree, stop: () => void): () => void;
 }
 
-const KILL_AFTER_MS = 5_000;
-/**
- * The time from SIGTERM to SIGKILL when the task stops. It is short, because the SDK waits only 3 s for a handler once
- * the executor's grace period has ended.
- */
-const KILL_AFTER_STOPPING_MS = 2_000;
-/** How long a program's remaining processes, such as the `xz` of `> >(xz > out.xz)`, may run after it has exited. */
-const LEFTOVER_GRACE_MS = 5_000;
 const MAX_NAMES_SHOWN = 10;
 
 /** Returns the job's CPU priority, or undefined for the normal one. */
@@ -73,6 +68,7 @@ export async function runProgram(
   readers: Required<Pick<ChildRequest, 'onStdout' | 'onStderr'>>,
   enclosure: Enclosure = {},
 ): Promise<ProgramOutcome> {
+  await awaitEarlierSave(job, progress);
   const run = (argv: Launch['argv'], containerDetach?: AbortSignal): Promise<ProgramOutcome> =>
     runProcess(host, job, progress, { ...launch, argv }, readers, enclosure, containerDetach);
   // Skip the container handling for a sandboxed job, because stopping a container would run the job's `docker` or
@@ -102,10 +98,12 @@ async function runProcess(
   let release: (() => void) | undefined;
   let endWatch: (() => void) | undefined;
   let endStopSignal: (() => void) | undefined;
+  let endSave: (() => void) | undefined;
   let hasStopSignal = false;
   let isHeld = false;
   let leftoversSince: number | undefined;
   let signalled: number | undefined;
+  const leftoverMs = (): number => leftoverMsOf(hasStopSignal || host.isShuttingDown());
   const stdin = launch.stdin === undefined ? undefined : await openStdin(launch.stdin);
   // Merged output uses a single pipe, because only that keeps the order of the program's writes to its two streams.
   const pipeReaders = launch.mergeOutput === true ? [onStderr] : [readers.onStdout, onStderr];
@@ -131,10 +129,17 @@ async function runProcess(
     terminatesAtCrash: containerDetach !== undefined && basename(launch.program) === 'docker',
     ...wrap?.([program, ...argv]),
     get killAfterMs(): number {
-      return job.reason === 'stopping' ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS;
+      return saveMsOf(job, containerDetach !== undefined);
     },
+    ...(host.forced && { force: { signal: host.forced, killAfterMs: FORCED_SAVE_MS } }),
+    onKill: () => endSave?.(),
     leftovers: {
-      graceMs: LEFTOVER_GRACE_MS,
+      get graceMs(): number {
+        return leftoverMs();
+      },
+      get killAfterMs(): number {
+        return leftoverMs();
+      },
       isHeld: () => isHeld && !job.signal.aborted,
       onFound() {
         leftoversSince ??= Date.now();
@@ -144,6 +149,7 @@ async function runProcess(
       },
     },
     onStarted(pid, stop, tree) {
+      endSave = noteProgram(job);
       if (priority !== undefined) {
         yieldToOthers(pid, priority, isNiced, oomScore === undefined);
         yieldSessions([pid], priority);
@@ -170,6 +176,7 @@ async function runProcess(
   };
   const child = await runChild(request, host.guardian);
   const outcome = unwrap !== undefined && child.kind === 'ended' ? unwrap(child) : child;
+  endSave?.();
   endWatch?.();
   endStopSignal?.();
   release?.();
@@ -185,7 +192,7 @@ async function runProcess(
     });
   const code = argv === launch.argv ? undefined : startFailure(launch, outcome.exitCode, firstWords);
   if (code !== undefined) return { kind: 'not_started', code, message: firstWords, warnings: [] };
-  const warnings = warningsOf(basename(launch.program), outcome, isRead);
+  const warnings = warningsOf(basename(launch.program), outcome, isRead, leftoverMs());
   for (const warning of warnings) job.log.warn(warning);
   // If the executor is stopping and the program may have received a stop signal, report the run as aborted whatever its
   // exit code, because a program can answer that signal with any code.
@@ -198,13 +205,13 @@ function mayHaveMetShutdown(host: CommandHost, { program }: Launch, end: Ended):
   return end.stopped === null && (host.isShuttingDown() || endedByStopSignal(program, end));
 }
 
-function warningsOf(name: string, outcome: Ended, isRead: boolean): string[] {
+function warningsOf(name: string, outcome: Ended, isRead: boolean, leftoverMs: number): string[] {
   const { killed = [], killedAfterMs, treeGone, isOutputCut } = outcome;
   const warnings: string[] = [];
   if (killedAfterMs !== undefined)
     warnings.push(`killed ${name} with SIGKILL: it was still running ${killedAfterMs / 1_000} s after SIGTERM`);
   if (killed.length > 0) {
-    const when = `still running ${LEFTOVER_GRACE_MS / 1_000} s after ${name} had exited`;
+    const when = `still running ${leftoverMs / 1_000} s after ${name} had exited`;
     warnings.push(`killed ${listed(killed)}, ${when}; if its work matters, make ${name} wait for it`);
   }
   if (!treeGone) warnings.push(`a process of ${name} survived SIGKILL`);

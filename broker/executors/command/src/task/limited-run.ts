@@ -67,9 +67,9 @@ export async function runLimited(
   const stdin = sandbox !== undefined && typeof launch.stdin === 'string' ? bytesOf(launch.stdin) : launch.stdin;
   const outcome = await runProgram(host, job, progress, { ...launch, stdin }, { ...readers, onStderr }, enclosure);
   if (breach !== undefined && !job.signal.aborted) throw breach;
-  // Log a limit violation during a stop, because the job counts as interrupted, and nothing else would say why its
-  // program could not save its work.
-  if (breach !== undefined && job.reason === 'stopping') job.log.warn(breach.message);
+  // Log a limit violation after an abort, because the abort decides the job's outcome, and nothing else would say why
+  // its program could not save its work.
+  if (breach !== undefined) job.log.warn(breach.message);
   if (!job.signal.aborted && !(outcome.kind === 'not_started' && outcome.code === 'E2BIG'))
     sandbox?.requireBuilt(outcome.kind === 'not_started' ? outcome.message : firstWords);
   return outcome;

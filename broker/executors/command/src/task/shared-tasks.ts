@@ -2,7 +2,12 @@
  * Starts and stops tasks as `reelhost up` requests, until a stop signal. A task that fails does not stop the others.
  */
 
-import type { TaskNews, TaskOrder, TaskStart } from '@reelhost/daemon/contracts/task-process';
+import {
+  ORPHANED_GRACE_MS,
+  type TaskNews,
+  type TaskOrder,
+  type TaskStart,
+} from '@reelhost/daemon/contracts/task-process';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { ExitCode } from '@reelhost/daemon/process/exit-codes';
 import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
@@ -33,9 +38,12 @@ export async function serveShared(log: Logger): Promise<void> {
 
   process.on('message', (order: TaskOrder) => {
     const { part } = order;
-    if (order.type === 'stop') served.get(part)?.stop();
+    if (order.type === 'stop') served.get(part)?.orderStop();
     else if (!isClosing) void serve(order).then((exitCode) => notifySupervisor({ type: 'ended', part, exitCode }));
   });
+  const endGrace = (): void => {
+    for (const task of served.values()) task.endGrace();
+  };
   let endSignals = (): void => {};
   await new Promise<void>((resolve) => {
     endSignals = onStopSignal(() => {
@@ -45,6 +53,7 @@ export async function serveShared(log: Logger): Promise<void> {
       tasks.isShuttingDown ||= process.stdin.readable;
       notifySupervisor({ type: 'closing' });
       for (const task of served.values()) task.stop();
+      if (!process.stdin.readable) setTimeout(endGrace, ORPHANED_GRACE_MS).unref();
       resolve();
     });
   });

@@ -26,8 +26,15 @@ const MAX_RUNTIME_ID_BYTES = 120;
 export interface ServedTask {
   /** Rejects when the broker refuses the task for good. */
   readonly finished: Promise<void>;
-  /** Stops the task. A second call ends the grace period of running jobs. */
+  /** Stops the task after a signal. A second signal forces the stop. */
   stop(): void;
+  /**
+   * Stops the task after an order from `up`. A second order forces the stop. An order and a signal, which a shutdown
+   * brings together, only end the grace period of running jobs, so their programs keep their time to save.
+   */
+  orderStop(): void;
+  /** Ends the grace period of a stopping task's jobs, whose programs then get SIGTERM. */
+  endGrace(): void;
 }
 
 export class TaskProcess {
@@ -67,8 +74,9 @@ export class TaskProcess {
         .catch(() => undefined);
     const signal = TASK_STOP_SIGNALS.find((each) => each === variables['REELHOST_UP_STOP_SIGNAL']);
     const stopping = new AbortController();
-    // Lift Node's limit on listeners, because every running job may listen to this signal.
-    setMaxListeners(0, stopping.signal);
+    const forced = new AbortController();
+    // Lift Node's limit on listeners, because every running job may listen to these signals.
+    setMaxListeners(0, stopping.signal, forced.signal);
     const host: TaskHost = {
       env,
       priority: options.priority,
@@ -80,6 +88,7 @@ export class TaskProcess {
       nextMarker: this.#nextMarker,
       stopSignal: signal && new StopSignal(signal),
       stopping: stopping.signal,
+      forced: forced.signal,
       isShuttingDown: () => this.isShuttingDown,
     };
     const executor = createExecutor({
@@ -99,12 +108,17 @@ export class TaskProcess {
         log.info({ event: 'executor.ready', task: name, concurrency: options.concurrency });
       return executor.finished.finally(() => check.abort());
     });
-    const stop = (): void => {
-      void executor.stop(executor.state === 'stopping' ? { graceMs: 0 } : {});
+    const endGrace = (): void => void executor.stop({ graceMs: 0 });
+    const sources = new Set<string>();
+    const stopFor = (source: 'signal' | 'order'): void => {
+      if (sources.has(source)) forced.abort();
+      sources.add(source);
+      if (executor.state === 'stopping') endGrace();
+      else void executor.stop();
       host.stopSignal?.send();
       stopping.abort();
     };
-    return { finished, stop };
+    return { finished, stop: () => stopFor('signal'), orderStop: () => stopFor('order'), endGrace };
   }
 
   /** Stops watching for pauses, and stops the guard, which kills any processes that the tasks have left. */

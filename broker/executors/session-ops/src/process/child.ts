@@ -7,7 +7,7 @@
  * outcome. A run ends with `exit` and not with `close`, because a grandchild may hold the pipe open.
  *
  * An abort or a time limit sends SIGTERM to the tree, and SIGKILL after KILL_AFTER_MS. A limit violation sends SIGKILL
- * at once. The outcome comes when the tree is gone.
+ * at once, also during that time. The outcome comes when the tree is gone.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
@@ -18,6 +18,7 @@ import { isTakenDown, SANDBOX_FDS, type SandboxLink } from '../sandbox/sandbox-l
 import type { Guardian } from './guardian.js';
 import { coversFrom } from './inherited-files.js';
 import { withOomScore } from './kernel-limits.js';
+import { KillDeadline } from './kill-deadline.js';
 import { awaitLeftovers, countForks, hasLeftNothing, type LeftoverGrace } from './leftovers.js';
 import { DAEMON_PREFIX, MARKER_VARIABLE, TERMINATE_PREFIX } from './marker.js';
 import { KILL_AFTER_MS, type ProcessTree, signalTree, sweepTree } from './process-tree.js';
@@ -67,7 +68,12 @@ export interface ChildRequest {
    * Called once the program has started. With `stop`, the caller can end the process tree, for example over a quota.
    */
   onStarted?: (pid: number, stop: (reason: StopReason) => void, tree: ProcessTree) => void;
+  /** The time from SIGTERM to SIGKILL for all processes of a stopped run, even if the program exits before them. */
   killAfterMs?: number;
+  /** Once this signal has fired, SIGKILL follows a SIGTERM, even an earlier one, within `killAfterMs`. */
+  force?: { readonly signal: AbortSignal; readonly killAfterMs: number };
+  /** Called when the tree gets SIGKILL. */
+  onKill?: () => void;
   /**
    * Spares the daemons that the program starts, until this signal fires. Until then, only the program's process group
    * and its descendants are killed and awaited, so the daemons can outlive the run and this process. An abort or a
@@ -153,21 +159,23 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
 
   let stopped: StopReason | null = null;
   let exited = false;
-  let killTimer: NodeJS.Timeout | undefined;
   let killedAfterMs: number | undefined;
+  const deadline = new KillDeadline(request.force, (afterMs) => {
+    const hasHit = signalTree(afterMs === undefined ? tree : treeToKill(), 'SIGKILL');
+    if (hasHit && stopped !== null) killedAfterMs = afterMs;
+    request.onKill?.();
+  });
   const stop = (reason: StopReason): void => {
+    // A program that has exceeded a limit gets no grace period, and loses the rest of one that has begun.
+    if (reason === 'bound') deadline.killNow();
     if (stopped !== null || exited) return;
     stopped = reason;
-    // A program that has exceeded a limit gets no grace period.
-    if (reason === 'bound') return void signalTree(tree, 'SIGKILL');
+    if (reason === 'bound') return;
     // Cancel the SIGTERM that the guard would send at a crash, because a second SIGTERM could interrupt the program
     // while it saves.
     if (request.terminatesAtCrash === true) guardian?.watch(pid, marker);
     terminate(tree);
-    const graceMs = request.killAfterMs ?? KILL_AFTER_MS;
-    killTimer = setTimeout(() => {
-      if (signalTree(treeToKill(), 'SIGKILL')) killedAfterMs = graceMs;
-    }, graceMs);
+    deadline.start(request.killAfterMs ?? KILL_AFTER_MS);
   };
   const onAbort = (): void => stop('aborted');
   request.signal?.addEventListener('abort', onAbort, { once: true });
@@ -185,16 +193,24 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   for (const socket of sockets) socket.destroy();
   const isClear =
     leftovers !== undefined && (tree.init ? await isTakenDown(tree.init) : hasLeftNothing(tree, forksBefore));
-  // Wait for leftover processes. If the run was stopped, they can write their last output until SIGKILL is sent.
-  const killed = leftovers === undefined || isClear ? [] : await awaitLeftovers(treeToKill(), leftovers);
+  const overdue =
+    leftovers === undefined || isClear ? [] : await awaitLeftovers(treeToKill(), leftovers, () => stopped !== null);
   exited = true;
-  if (killed.length > 0 && stopped === null) {
-    leftovers?.onOverdue?.();
+  const killed = stopped === null ? overdue : [];
+  if (leftovers !== undefined && killed.length > 0) {
+    leftovers.onOverdue?.();
     terminate(treeToKill());
-    await awaitLeftovers(treeToKill(), { graceMs: request.killAfterMs ?? KILL_AFTER_MS, isHeld: () => false });
+    deadline.start(leftovers.killAfterMs ?? KILL_AFTER_MS);
   }
+  // Processes that have got SIGTERM can save their work until SIGKILL is sent, although the program is gone.
+  if (overdue.length > 0)
+    await awaitLeftovers(
+      treeToKill(),
+      { graceMs: Number.POSITIVE_INFINITY, isHeld: () => false },
+      () => deadline.hasPassed,
+    );
   const durationMs = Math.round(awakeClock.now() - startedAt);
-  clearTimeout(killTimer);
+  deadline.cancel();
   endLimit?.();
   request.signal?.removeEventListener('abort', onAbort);
   if (stopped !== null)

@@ -8,7 +8,10 @@ import { isProcOurs, kill } from './marker.js';
 import { livingMembers, type ProcessTree } from './process-tree.js';
 
 export interface LeftoverGrace {
+  /** It is read at each poll, so it may change during the wait. */
   readonly graceMs: number;
+  /** The time from SIGTERM to SIGKILL for the processes that have outlasted the grace period. */
+  readonly killAfterMs?: number;
   /** Whether the tree is suspended, in which case the grace period does not run. */
   isHeld(): boolean;
   /** Called at each poll that finds a process. */
@@ -66,26 +69,27 @@ function mayCarry(pid: number, marker: string): boolean {
 }
 
 /**
- * Waits until all processes of the tree have ended, or the grace period is over.
+ * Waits until all processes of the tree have ended, the grace period is over, or `isCutShort` returns true.
  * @returns the names of the processes that are left
  */
 export async function awaitLeftovers(
   tree: ProcessTree,
-  { graceMs, isHeld, onFound }: LeftoverGrace,
+  grace: LeftoverGrace,
+  isCutShort: () => boolean,
 ): Promise<string[]> {
-  let leftMs = graceMs;
+  let usedMs = 0;
   let wasEmpty = false;
   for (let pauseMs = FIRST_POLL_MS; ; pauseMs = Math.min(2 * pauseMs, POLL_EVERY_MS)) {
     const polledAt = performance.now();
     // Forget the group leader's pid once its group is empty, because the kernel may then give that pid to any process.
     if (tree.leader !== undefined && !kill(-tree.leader, 0)) delete tree.leader;
     const members = livingOrGroup(tree);
-    if (members.length > 0) onFound?.();
+    if (members.length > 0) grace.onFound?.();
     if (members.length === 0 && wasEmpty) return [];
-    if (members.length > 0 && leftMs <= 0) return members.flatMap(nameOf);
+    if (members.length > 0 && (usedMs >= grace.graceMs || isCutShort())) return members.flatMap(nameOf);
     wasEmpty = members.length === 0;
     await wait(wasEmpty ? FIRST_POLL_MS : pauseMs);
-    if (!isHeld()) leftMs -= performance.now() - polledAt;
+    if (!grace.isHeld()) usedMs += performance.now() - polledAt;
   }
 }
 
