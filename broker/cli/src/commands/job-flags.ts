@@ -30,7 +30,8 @@ export function withDependencyFlags(command: Command): Command {
 /** Adds `--name` and `--step`. `others` names further flags of the command that cannot be combined with `--step`. */
 export function withNameFlags(command: Command, stepHelp: string, others: readonly string[]): Command {
   const step = new Option('--step <name>', `wait for it as a step of the job that this runs in; ${stepHelp}`)
-    .argParser((text) => parseName(text, MAX_STEP_NAME_BYTES))
+    // The command itself refuses a long name, because the step's job must learn of that.
+    .argParser((text) => (isName(text, Number.POSITIVE_INFINITY) ? text : parseName(text, MAX_STEP_NAME_BYTES)))
     .conflicts(['after', 'priority', ...others]);
   return command
     .option('--name <name>', 'what lists and notifications call the job', (text) => parseName(text, MAX_JOB_NAME_BYTES))

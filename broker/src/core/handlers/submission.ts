@@ -36,7 +36,7 @@ import { refuseNewWork, refuseUnstorable } from '../new-work.js';
 import { ENVELOPE_BYTES } from '../settings.js';
 import { scriptOf } from '../sharing/nested-waits.js';
 import { type Core, log, loggedIds, refuse, refuseFull, reply } from '../state.js';
-import { addStep, requestStep } from '../steps/step-requests.js';
+import { addStep, noteLimitedStep, requestStep } from '../steps/step-requests.js';
 
 export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: number): void {
   const { task, options } = request;
@@ -123,7 +123,12 @@ function watchOrSendOutcome(core: Core, peer: Peer, job: Job): void {
 }
 
 function tooLarge(core: Core, peer: Peer, request: Enqueue, what: string, limit: number): void {
-  refuseFull(core, peer, request, 'args_bytes', `${what} are larger than ${limit} bytes`);
+  refuseAtLimit(core, peer, request, 'args_bytes', `${what} are larger than ${limit} bytes`);
+}
+
+function refuseAtLimit(core: Core, peer: Peer, request: Enqueue, reason: string, text: string): void {
+  noteLimitedStep(core, peer, request, text);
+  refuseFull(core, peer, request, reason, text);
 }
 
 function mayEnqueue(core: Core, peer: Peer, request: Enqueue, session: Session | null): boolean {
@@ -135,9 +140,9 @@ function mayEnqueue(core: Core, peer: Peer, request: Enqueue, session: Session |
   if (fault !== null) refuse(core, peer, request, ...fault);
   else if (refuses(core, peer, request, session === null)) return false;
   else if (core.jobs.size >= maxLiveJobs) {
-    refuseFull(core, peer, request, 'live_jobs', `${maxLiveJobs} jobs are not finished`);
+    refuseAtLimit(core, peer, request, 'live_jobs', `${maxLiveJobs} jobs are not finished`);
   } else if (request.secrets !== undefined && core.secretsHeld >= maxSecretsHeld) {
-    refuseFull(core, peer, request, 'secrets', 'too many secrets are held for unfinished jobs');
+    refuseAtLimit(core, peer, request, 'secrets', 'too many secrets are held for unfinished jobs');
   } else return true;
   return false;
 }

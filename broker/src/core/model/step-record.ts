@@ -79,14 +79,14 @@ export interface StepCourse {
   readonly programAskedAt?: number | undefined;
 }
 
-/** A step whose output has not fully reached the parent's script, or that the broker could not store. */
+/** A step whose output has not fully reached the parent's script, or that the broker has refused or not stored. */
 export interface UndeliveredStep {
   readonly askedIn: string;
-  /** A clause for the job's error message. It says which step's output is missing, or that a step was not stored. */
+  /** A clause for the job's error message. It says which step or output is missing. */
   readonly text: string;
   /**
-   * The names of the steps that the broker could not store. The attempt can still succeed if it requests them again.
-   * Undefined if the attempt can no longer succeed, for example because a step's output was lost.
+   * The names of the steps that met a limit or could not be stored. The attempt can still succeed if it requests them
+   * again. Undefined if the attempt can no longer succeed, for example because a step's output was lost.
    */
   readonly unstored?: readonly string[];
 }

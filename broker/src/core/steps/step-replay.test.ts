@@ -314,6 +314,21 @@ describe.each([false, true])('with restarts of the broker: %s', (restarts) => {
     expect([h.job(h.id).state, h.job(h.id).error?.type]).toEqual([type ? 'discarded' : 'completed', type]);
   });
 
+  it.each([
+    ['has other arguments', 'succeeded', { other: true }, 'step_unfinished'],
+    ['follows a failure', 'failed', {}, 'step_unfinished'],
+    ['still runs', undefined, {}, 'step_unfinished'],
+    ['repeats a success', 'succeeded', {}, undefined],
+  ])('decides the outcome of a script whose repeated step %s', (_, end, args, error) => {
+    const h = new Script(restarts);
+    const { id } = h.begin('a');
+    if (end !== undefined) h.end(id, end);
+    expect(h.begin('a', args).id).toBeUndefined();
+    if (end === undefined) h.end(id);
+    h.end(h.id);
+    expect(h.job(h.id).error?.type).toBe(error);
+  });
+
   it('marks a refused step once its script has succeeded without it', () => {
     const h = new Script(restarts);
     const [a, b, c] = ['a', 'b', 'c'].map((name) => h.begin(name).id);

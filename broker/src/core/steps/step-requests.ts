@@ -15,6 +15,7 @@ import { pathKey, type StepCourse, type StepRecord, type StepTerms, stepTitle } 
 import { type Core, log } from '../state.js';
 import { countSteps, ledgerOf, linkStep, recordStep } from './step-records.js';
 import { isReplayable, newRun, recordRefusal, recordReplay } from './step-replay.js';
+import { noteMissingStep } from './unfinished-steps.js';
 
 /** A step that needs a new job. */
 export interface NewStep {
@@ -50,20 +51,23 @@ export function requestStep(core: Core, peer: Peer, request: Enqueue, id: string
   const ledger = ledgerOf(core, root);
   const earlier = ledger.records.get(record.path);
   const old = earlier === undefined ? null : findJob(core, earlier.job);
-  if (earlier === undefined || old === null || old === 'expired')
-    return limitFault(core, terms) ?? { ...newStep, old: null };
+  if (earlier === undefined || old === null || old === 'expired') {
+    const limit = limitFault(core, terms);
+    if (limit === undefined) return { ...newStep, old: null };
+    noteLimitedStep(core, peer, request, limit);
+    return refusal('limit', limit);
+  }
   if (earlier.askedIn === record.askedIn) {
     if (earlier.askedAs === id) return { kind: 'known', job: old };
     recordRefusal(core, earlier, 'duplicate');
+    // No work is missing if this very step has already succeeded.
+    if (old.state !== 'completed' || hasFailed(old) || !isSameStep(core, old, request))
+      noteMissingStep(core, execution, `a second ${stepTitle(terms)} was refused; give each step its own name`);
     return refusal('duplicate', `this attempt has already used ${stepTitle(terms)}; give each step its own name`);
   }
   // `old` is finished here, because a step ends with the attempt that has requested it.
   if (!isReplayable(old, earlier)) return { ...newStep, old };
-  const isSame =
-    old.definition.task === request.task &&
-    old.step?.fingerprint === fingerprint &&
-    sameArgs(core, old, request.args.text);
-  if (!isSame) {
+  if (!isSameStep(core, old, request)) {
     if (hasFailed(old)) return { ...newStep, old };
     // Log this as an error, so that no `log_level` hides it.
     log(core, 'error', 'step.changed', { jobId: root, step: record.path });
@@ -79,6 +83,19 @@ export function requestStep(core: Core, peer: Peer, request: Enqueue, id: string
   return { kind: 'known', job: old };
 }
 
+function isSameStep(core: Core, old: Job, { task, options, args }: Enqueue): boolean {
+  return (
+    old.definition.task === task && old.step?.fingerprint === options.fingerprint && sameArgs(core, old, args.text)
+  );
+}
+
+/** Keeps a job from succeeding without a step that a limit has refused. It ignores a request that is no step. */
+export function noteLimitedStep(core: Core, peer: Peer, request: Enqueue, why: string): void {
+  const { parent = '', step } = request.options;
+  const execution = runningParent(core, peer, request, parent);
+  if (!('reason' in execution)) noteMissingStep(core, execution, `its step "${step}" was refused: ${why}`, step);
+}
+
 function runningParent(core: Core, peer: Peer, request: Enqueue, id: string): Execution | Refusal {
   const parent = core.jobs.get(id);
   const execution = parent === undefined ? null : executionOf(core, parent);
@@ -90,11 +107,10 @@ function runningParent(core: Core, peer: Peer, request: Enqueue, id: string): Ex
   return execution;
 }
 
-function limitFault(core: Core, { root, path }: StepTerms): Refusal | undefined {
+function limitFault(core: Core, { root, path }: StepTerms): string | undefined {
   const { maxSteps, maxStepDepth } = core.settings;
-  if (path.length > maxStepDepth) return refusal('limit', `steps nest at most ${maxStepDepth} deep (max_step_depth)`);
-  if (countSteps(core, rootOf(core, root)) >= maxSteps)
-    return refusal('limit', `a job has at most ${maxSteps} steps (max_steps)`);
+  if (path.length > maxStepDepth) return `steps nest at most ${maxStepDepth} deep (max_step_depth)`;
+  if (countSteps(core, rootOf(core, root)) >= maxSteps) return `a job has at most ${maxSteps} steps (max_steps)`;
   return undefined;
 }
 

@@ -40,24 +40,29 @@ export function whyUnfinished(core: Core, execution: Execution, report: Succeede
 export function noteUndelivered(core: Core, peer: Peer, named: Job | null, name?: string): void {
   const execution = scriptOf(core, peer);
   if (execution === undefined) return;
-  const { job, executionId: askedIn } = execution;
+  const { job } = execution;
   const step = named?.step;
   // Ignore a step that belongs to another script. Compare root jobs and not parents, because the parent of a replayed
   // step may be the job that ran this script in an earlier attempt.
   if (named !== null && step?.root !== (job.step?.root ?? job.id)) return;
+  const what = step
+    ? `it did not get the whole output of its ${stepTitle(step)}`
+    : 'the host could not store one of its steps';
+  noteMissingStep(core, execution, `${what}; its log says why`, name);
+}
+
+/**
+ * Keeps an attempt from succeeding, because it lacks the work or the output of a step. `text` continues the sentence
+ * "it went on although". With the step's `name`, the attempt can still succeed if the broker accepts that step later.
+ */
+export function noteMissingStep(core: Core, execution: Execution, text: string, name?: string): void {
+  const { job, executionId: askedIn } = execution;
   const earlier = job.undeliveredStep?.askedIn === askedIn ? job.undeliveredStep.unstored : [];
   if (earlier === undefined) return;
   const missing = earlier.filter((each) => each !== name && !isAccepted(core, execution, each));
   // An accepted step cannot be requested again, because an attempt can use a name only once.
   const mayRepeat = name !== undefined && !isAccepted(core, execution, name) && missing.length < MAX_UNSTORED_STEPS;
-  const what = step
-    ? `it did not get the whole output of its ${stepTitle(step)}`
-    : 'the host could not store one of its steps';
-  job.undeliveredStep = {
-    askedIn,
-    text: `${what}; its log says why`,
-    ...(mayRepeat && { unstored: [...missing, name] }),
-  };
+  job.undeliveredStep = { askedIn, text, ...(mayRepeat && { unstored: [...missing, name] }) };
   core.records.jobs.add(job);
 }
 

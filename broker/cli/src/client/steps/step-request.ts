@@ -4,7 +4,7 @@
  */
 
 import { createHash, randomBytes } from 'node:crypto';
-import { fullDiskCode, isInterruptedStep } from '@reelhost/protocol/internal';
+import { fullDiskCode, isInterruptedStep, MAX_STEP_NAME_BYTES } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError, type EnqueueRequest, type OutcomeError } from '@reelhost/sdk';
 import type { PathOptions } from '../../config/paths.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
@@ -21,6 +21,8 @@ export interface Step {
   /** The id of the enclosing job. Undefined outside a job. */
   readonly parent: string | undefined;
 }
+
+type StepFlag = { readonly step?: string | undefined };
 
 const TIMEOUT_EXIT_CODE = 124;
 
@@ -62,18 +64,38 @@ export function stoppedStepCode(error: OutcomeError): number | undefined {
   return isInterruptedStep(error) ? TIMEOUT_EXIT_CODE : undefined;
 }
 
-/** Returns the step that `--step` names, or undefined without that flag. */
-export function stepOf({ step }: { readonly step?: string | undefined }): Step | undefined {
-  return step === undefined ? undefined : { name: step, parent: enclosingJob() };
+/**
+ * Returns the step that `--step` names, or undefined without that flag.
+ * @throws CommandError for a name that is too long. Inside a job, {@link openJobHost} throws it instead.
+ */
+export function stepOf({ step }: StepFlag): Step | undefined {
+  const parent = enclosingJob();
+  const error = parent === undefined ? longNameError({ step }) : undefined;
+  if (error !== undefined) throw error;
+  return step === undefined ? undefined : { name: step, parent };
 }
 
 /**
  * Connects to the enclosing job's host. It waits through a restart of the broker, but starts no host, because a job
  * cannot outlive its host.
- * @throws CommandError
+ * @throws CommandError, also for a step whose name is too long, after reporting it as missing
  */
-export function openJobHost(options: PathOptions): Promise<BrokerClient> {
-  return awaitHost({ ...withJobHost(options), wait: true }, 'run');
+export async function openJobHost(options: PathOptions & StepFlag): Promise<BrokerClient> {
+  const client = await awaitHost({ ...withJobHost(options), wait: true }, 'run');
+  const error = longNameError(options);
+  if (error === undefined) return client;
+  await client.cancel(randomBytes(16).toString('hex'), { undelivered: true }).catch(() => undefined);
+  await client.close();
+  throw error;
+}
+
+function longNameError({ step = '' }: StepFlag): CommandError | undefined {
+  const bytes = Buffer.byteLength(step);
+  if (bytes <= MAX_STEP_NAME_BYTES) return undefined;
+  return new CommandError(
+    ExitCode.usage,
+    `the name of --step has ${bytes} bytes; shorten it to ${MAX_STEP_NAME_BYTES}`,
+  );
 }
 
 /**
@@ -117,9 +139,10 @@ export async function reportIfUnstored(client: BrokerClient, step: Step | undefi
   if (step !== undefined && isStorageFault(error)) await reportUndelivered(client, step);
 }
 
-/** The disk is full, or the broker cannot write its journal. */
+/** The disk is full, the broker cannot write its journal, or the request is too large to be sent. */
 function isStorageFault(error: unknown): boolean {
-  if (error instanceof BrokerError) return error.code === 'disk_full' || error.details.reason === 'journal_error';
+  if (error instanceof BrokerError)
+    return ['disk_full', 'frame_too_large'].includes(error.code) || error.details.reason === 'journal_error';
   if (error instanceof CommandError) return isStorageFault(error.cause);
   return fullDiskCode(error) !== undefined;
 }
