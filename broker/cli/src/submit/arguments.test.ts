@@ -44,7 +44,7 @@ it('names the bad lines of a batch, and says how to convert an array', () => {
   expect(() => parseArgumentLines('[\n{},\n{}\n]')).toThrow("jq -c '.[]'");
 });
 
-it('reads batches as Windows saves them, and refuses to guess a legacy encoding', async () => {
+it('reads UTF-8 as Windows saves it, and refuses other encodings and NUL bytes', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'rh-jsonl-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const read = async (bytes) => {
@@ -53,9 +53,11 @@ it('reads batches as Windows saves them, and refuses to guess a legacy encoding'
   };
   const text = '{}\r\n\r\n{"a":"é"}';
   const marked = (encoding) => Buffer.from(`\ufeff${text}`, encoding);
-  for (const bytes of [marked('utf8'), marked('utf16le'), marked('utf16le').swap16()])
-    expect(await read(bytes)).toEqual(['1 {}', '3 {"a":"é"}']);
-  await expect(read(Buffer.from(text, 'latin1'))).rejects.toThrow('line 3 is not UTF-8');
+  expect(await read(marked('utf8'))).toEqual(['1 {}', '3 {"a":"é"}']);
+  expect(await readInput(join(dir, 'a'))).toBe(text);
+  for (const bytes of [marked('utf16le'), marked('utf16le').swap16(), Buffer.from(text, 'latin1')])
+    await expect(read(bytes)).rejects.toThrow('it is not UTF-8; save it as UTF-8');
+  await expect(read('a.wav\0b.wav\0')).rejects.toThrow(/not UTF-8.*-print0/);
 });
 
 it('suggests the nearest task', () => {

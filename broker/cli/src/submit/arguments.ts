@@ -1,5 +1,4 @@
 /** Reads the arguments of jobs as a user typed or saved them. They stay text, so large integers keep their digits. */
-import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { type RawJson, raw } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -16,6 +15,14 @@ const MAX_INPUT_BYTES = 64 * 1_048_576;
 const MAX_ERRORS_SHOWN = 5;
 const EXCERPT_CHARS = 30;
 const LINE_END = /\r\n|[\r\n]/;
+
+const HAS_NUL = 'it is not UTF-8 text, because it has NUL bytes; save it as UTF-8, and use find without -print0';
+/** The reasons why an input cannot be read, by error code. */
+const READ_PROBLEMS: Readonly<Record<string, string>> = {
+  ENOENT: 'there is no such file',
+  EISDIR: 'it is a folder',
+  ERR_ENCODING_INVALID_ENCODED_DATA: 'it is not UTF-8; save it as UTF-8',
+};
 
 const HINTS: readonly (readonly [found: RegExp, hint: string])[] = [
   [/^['\u2018-\u201f]/, 'JSON takes straight double quotes'],
@@ -109,10 +116,7 @@ export function parseArgumentLines(text: string): ArgumentLine[] {
   throw new CommandError(ExitCode.usage, [...shown, 'No job was submitted.'].join('\n'));
 }
 
-/**
- * Reads a file, or standard input for `-`, as UTF-8, or as UTF-16 if it has that byte order mark.
- * @throws CommandError usage
- */
+/** Reads a file, or standard input for `-`, as UTF-8 without a byte order mark. @throws CommandError usage */
 export async function readInput(file: string): Promise<string> {
   const chunks: Buffer[] = [];
   let size = 0;
@@ -122,23 +126,16 @@ export async function readInput(file: string): Promise<string> {
       if (size > MAX_INPUT_BYTES) throw new RangeError(`it is larger than ${formatBytes(MAX_INPUT_BYTES)}; split it`);
       chunks.push(chunk);
     }
-    return decode(Buffer.concat(chunks));
+    const text = new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(chunks));
+    if (text.includes('\0')) throw new RangeError(HAS_NUL);
+    return text;
   } catch (cause) {
     throw unreadable(file, cause);
   }
 }
 
 export function unreadable(file: string, cause: unknown): CommandError {
-  const { code, message } = cause as NodeJS.ErrnoException;
-  const why = code === 'ENOENT' ? 'there is no such file' : code === 'EISDIR' ? 'it is a folder' : message;
+  const { code = '', message } = cause as NodeJS.ErrnoException;
+  const why = READ_PROBLEMS[code] ?? message;
   return new CommandError(ExitCode.usage, `cannot read ${file === '-' ? 'standard input' : file}: ${why}`, { cause });
-}
-
-function decode(bytes: Buffer): string {
-  const utf16 = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)];
-  const isText = (part: Buffer): boolean => isUtf8(part) && !part.includes(0);
-  if (utf16 !== undefined || isText(bytes)) return new TextDecoder(utf16, { fatal: true }).decode(bytes);
-  const lines = bytes.toString('latin1').split(LINE_END);
-  const bad = lines.findIndex((line) => !isText(Buffer.from(line, 'latin1')));
-  throw new RangeError(`line ${bad + 1} is not UTF-8; save the file as UTF-8`);
 }
