@@ -7,7 +7,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { MAX_NOTE_CHARS } from '@reelhost/daemon/contracts/host-files';
 import { readGate } from '@reelhost/daemon/contracts/work-gate';
 import { takeStateFolder } from '@reelhost/daemon/fs/private-folder';
-import { rereadGate } from '../client/health/broker-status.js';
+import { refuseOldHost, rereadGate } from '../client/health/broker-status.js';
 import { locateNamedHost } from '../client/host/locate-host.js';
 import { readLiveBridges } from '../client/state-dir/bridge-status.js';
 import { type PauseChange, writePause } from '../client/state-dir/work-gate.js';
@@ -41,8 +41,12 @@ export function checkNote(note = ''): void {
   );
 }
 
-/** Stores the pause, or ends it if `change` is null. Then notifies the broker, and waits for the bridges. */
+/**
+ * Stores the pause, or ends it if `change` is null. Then notifies the broker, and waits for the bridges.
+ * @throws HostTooOld
+ */
 export async function requestPause({ stateDir, socket }: RunningHost, change: PauseChange | null): Promise<Heard> {
+  await refuseOldHost(socket);
   takeStateFolder(stateDir);
   writePause(stateDir, change);
   await rereadGate(socket);

@@ -5,7 +5,7 @@ import type { BridgeJob } from '@reelhost/daemon/contracts/host-files';
 import { readGate } from '@reelhost/daemon/contracts/work-gate';
 import { type RuntimeView, shellWord } from '@reelhost/protocol/internal';
 import { inspect } from '../client/connect/connection.js';
-import { ANSWER_WITHIN_MS, askBroker, readExecutor } from '../client/health/broker-status.js';
+import { ANSWER_WITHIN_MS, askBroker, readExecutor, refuseOldHost } from '../client/health/broker-status.js';
 import { editedScriptWarnings } from '../client/health/edited-scripts.js';
 import { ignoredTableWarnings } from '../client/health/ignored-tables.js';
 import { awaitsFirstStart, isConnected } from '../client/health/part-troubles.js';
@@ -58,6 +58,7 @@ export function restart(name: string, options: ChangeOptions & PatienceFlags): P
 
 async function change(request: UpRequest, options: ChangeOptions): Promise<number> {
   const { stateDir, socket, up } = await runningUp(options);
+  await refuseOldHost(socket);
   const remote = await readRemoteJobs(stateDir);
   const changes = await askUp(stateDir, up, request);
   const leaving = [...changes.restarted, ...changes.stopped];

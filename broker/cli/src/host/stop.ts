@@ -28,6 +28,7 @@ const POLL_MS = 100;
 /** How long to wait for `up` to show in its status that it is stopping, or to exit once it has stopped. */
 const HEARD_WITHIN_MS = 5_000;
 const JOBS_UNKNOWN = 'its broker does not answer, so it is not known yet which jobs it finishes first';
+const CANNOT_DRAIN = 'this host is too old for --drain, so it stops as it does at Ctrl-C';
 const KEEPS_STEPS = 'steps that are done by then do not run again';
 const CONTINUES = 'suspended jobs continue for this; "reelhost stop --now" ends them at once';
 
@@ -47,6 +48,7 @@ export async function stop(options: StopOptions): Promise<number> {
   const jobs = remote.length + awaited;
   const continues = awaited + limited + withSuspendLimits(remote).length > 0 && readGate(stateDir).holdsRunning;
   const request = patience === 'all' ? ({ type: 'drain' } as const) : ({ type: 'stop', by: 'reelhost stop' } as const);
+  if (patience === 'all' && up.stopping === undefined) printNotice(CANNOT_DRAIN);
   let wasStopping = isUpStopping(readUpStatus(stateDir));
   if (patience !== 'none') wasStopping = !(await askToStop(stateDir, up, request));
   else if (!wasStopping) signalUp(up, 'SIGINT');
@@ -121,9 +123,7 @@ interface LocalJobs {
   readonly outages?: readonly string[];
   readonly toStart?: number;
   readonly hasSteps?: boolean;
-  /**
-   * The longest `stop_sec` of the `limited` jobs that get no `stop_signal`. Hosts of earlier releases do not report it.
-   */
+  /** The longest `stop_sec` of the `limited` jobs that get no `stop_signal`. */
   readonly stopSec?: number;
   /** How many of the `limited` jobs get a `stop_signal`, and their longest `stop_sec`. */
   readonly saving?: { readonly jobs: number; readonly stopSec: number };

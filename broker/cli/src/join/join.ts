@@ -6,6 +6,7 @@
 import { hostname } from 'node:os';
 import { isLoopback } from '@reelhost/daemon/net/loopback';
 import { parseStoreEntry } from '@reelhost/daemon/net/store-rule';
+import { refuseOldHost } from '../client/health/broker-status.js';
 import { patienceOf } from '../client/host/patience.js';
 import { askUp } from '../client/host/requests.js';
 import { readConfig } from '../config/config.js';
@@ -138,6 +139,7 @@ async function start({ places, say }: JoinRequest, { platform }: Joined, isChang
     return await up({ config: file });
   }
   const host = await runningUp({ stateDir });
+  await refuseOldHost(host.socket);
   if (!isChanged && troubles.some(({ code }) => code === 'bridge_revoked')) {
     // Restart the bridge, because it waits minutes before reconnecting once the gateway has revoked its device. A
     // reload would not restart it, since the configuration is unchanged.

@@ -6,6 +6,7 @@
 
 import { existsSync } from 'node:fs';
 import { shellWord } from '@reelhost/protocol/internal';
+import { refuseOldHost } from '../client/health/broker-status.js';
 import { readConfig, type UpConfig } from '../config/config.js';
 import { expandHome, hostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -45,6 +46,7 @@ interface Left {
 export async function leave(options: LeaveOptions): Promise<number> {
   const places = hostPaths(options);
   const config = existsSync(places.config) ? await readConfig(places) : undefined;
+  if (config?.bridge !== undefined) await refuseOldHost(config.socket);
   // End an unfinished pairing first, even if the configuration names another gateway. When `join` cannot finish a
   // pairing, it advises `leave` as the way to undo that pairing.
   const [record] = readRecords(places.config);

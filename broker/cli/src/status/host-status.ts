@@ -57,7 +57,7 @@ export interface HostStatus extends Sharing {
   /** The bridge to Bencher. Its fields are null, false or empty if it has never run. */
   readonly bencher: BridgeStatus;
   readonly up:
-    | (Omit<UpStatus, 'scripts'> & {
+    | (Omit<UpStatus, 'scripts' | 'version'> & {
         /** The process of `reelhost up` exists. Otherwise the other fields are its last report. */
         readonly alive: boolean;
       })
@@ -139,7 +139,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
 function readUp(stateDir: string): Up {
   const written = readUpStatus(stateDir);
   if (written === null) return null;
-  const { scripts: _, ...shown } = written;
+  const { scripts: _, version: __, ...shown } = written;
   return { ...shown, alive: isProcessAlive(written.pid) };
 }
 

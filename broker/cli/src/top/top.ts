@@ -1,6 +1,7 @@
 /** Implements `reelhost top`, by connecting the panel to the terminal, the host and the commands. */
 import { setTimeout as wait } from 'node:timers/promises';
-import type { PathOptions } from '../config/paths.js';
+import { refuseOldHost } from '../client/health/broker-status.js';
+import { type PathOptions, runningHost } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { status } from '../status/status.js';
 import { formatMoment } from '../terminal/amounts.js';
@@ -24,6 +25,7 @@ const OUTPUT_POLL_MS = 250;
 /** Runs `top`, or `status --watch` if the output is not a terminal that can be redrawn. */
 export async function top(options: PathOptions & { color: ColorFlag }): Promise<number> {
   if (!canRedraw(process.stdout)) return status({ ...options, watch: true });
+  await refuseOldHost(runningHost(options).socket);
   const reader = new SnapshotReader(options);
   const panel = openPanel(
     await reader.read({ waiting: screenSize().rows }),

@@ -16,6 +16,7 @@ import { CommandError, ExitCode } from '../../exit-codes.js';
 import { otherMachineHint } from '../state-dir/status-file.js';
 import { connect } from './connection.js';
 import { type AskOptions, askAcrossRestarts } from './next-broker.js';
+import { HostTooOld } from './older-host.js';
 import { connectToSlowBroker } from './slow-broker.js';
 
 const BRIEF_LIMITS = { connectTimeoutMs: 4_000, requestTimeoutMs: 10_000 };
@@ -85,11 +86,10 @@ export function asCommandError(error: unknown): unknown {
   }
   if (error.code === 'capacity')
     return new CommandError(ExitCode.tryAgain, `the queue is full: ${error.message}`, { cause: error });
-  // Compare the message too, because brokers before 0.5.0 send no `details.reason`.
-  const isStopping = error.details.reason === 'stopping' || error.message === 'the broker is stopping';
-  const message = isStopping
-    ? 'the host is stopping; try again when its running jobs have ended (see: reelhost status)'
-    : `the broker: ${error.message}`;
+  const message =
+    error.details.reason === 'stopping'
+      ? 'the host is stopping; try again when its running jobs have ended (see: reelhost status)'
+      : `the broker: ${error.message}`;
   return new CommandError(ExitCode.unhealthy, message, { cause: error });
 }
 
@@ -107,6 +107,7 @@ async function ask<T>(
       : connectToSlowBroker(host, 'jobs', { reconnect: false }, { withinMs, waitLimit, least: BRIEF_LIMITS }));
     return { value: await use(client) };
   } catch (error) {
+    if (error instanceof HostTooOld) throw error;
     const isRefusal = error instanceof BrokerError && !['not_running', 'unavailable'].includes(error.code);
     if (client === undefined ? isRefusal : client.isConnected) throw asCommandError(error);
     return undefined;

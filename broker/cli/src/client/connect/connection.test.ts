@@ -6,7 +6,7 @@ import { inspect } from './connection.js';
 
 const answering = (data) => ({ inspect: async () => ({ data, nextCursor: null }) });
 
-it('keeps the members of a newer broker, and adds no optional one to an older reply', async () => {
+it('keeps the members of a newer broker, and adds no optional one to a reply', async () => {
   const { data } = await inspect(answering({ in_flight: 2, future: [1], journal: { lost: 'x' } }), 'stats');
   expect(data).toMatchObject({ in_flight: 2, future: [1], journal: { lost: 'x', jobs: {}, degraded: null } });
   expect(data).not.toHaveProperty('awaited_tasks');

@@ -4,14 +4,39 @@ import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
 import { INSPECT_READERS, type InspectReplies } from '@reelhost/protocol/internal';
 import { BrokerClient, BrokerError, type ClientOptions, type InspectQuery } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../../exit-codes.js';
-import { lacksCurrentRelease, missingFeatureError } from './older-host.js';
+import { printNotice } from '../../terminal/terminal.js';
+import { PREVIOUS_RELEASE } from '../../version.js';
+import { isUpAlive, readUpStatus } from '../state-dir/status-file.js';
+import { HostTooOld, isTooOld, lacksCurrentRelease, missingFeatureError } from './older-host.js';
+
+/**
+ * Connects like {@link connectToAnyRelease}, but refuses a host that is too old. If such a host answers a reconnect,
+ * this prints the refusal and closes the client.
+ * @throws BrokerError, HostTooOld
+ */
+export async function connect(socketPath: string, command: string, options: ClientOptions): Promise<BrokerClient> {
+  let client: BrokerClient | undefined;
+  const onEvent: ClientOptions['onEvent'] = (event, fields) => {
+    if (event !== 'client.connected' || !isTooOld(client?.terms.brokerVersion)) return options.onEvent?.(event, fields);
+    printNotice(new HostTooOld(client?.terms.brokerVersion).message);
+    void client?.close();
+  };
+  client = await connectToAnyRelease(socketPath, command, { ...options, onEvent });
+  if (!isTooOld(client.terms.brokerVersion)) return client;
+  await client.close();
+  throw new HostTooOld(client.terms.brokerVersion);
+}
 
 /**
  * Connects to a broker. `command` names the client in the broker's log, and decides who counts as the submitter of its
  * jobs (see `submitterOf`). By default, the client logs nothing.
  * @throws BrokerError
  */
-export function connect(socketPath: string, command: string, options: ClientOptions): Promise<BrokerClient> {
+export function connectToAnyRelease(
+  socketPath: string,
+  command: string,
+  options: ClientOptions,
+): Promise<BrokerClient> {
   return BrokerClient.connect({ socketPath, software: `reelhost ${command}`, onEvent: () => undefined, ...options });
 }
 
@@ -29,6 +54,12 @@ export function requireCurrentRelease({ terms }: Pick<BrokerClient, 'terms'>, fe
   const running = terms.brokerVersion;
   if (running === undefined) throw new CommandError(ExitCode.unhealthy, `${feature} needs a reelhost broker`);
   if (lacksCurrentRelease(running)) throw missingFeatureError(running, feature);
+  // Check `up` too. If it has restarted its broker since the upgrade, the broker is newer than the rest of the host.
+  const stateDir = stateDirOf(terms);
+  const up = stateDir === undefined ? null : readUpStatus(stateDir);
+  if (up === null || !isUpAlive(up)) return;
+  const { version = PREVIOUS_RELEASE } = up;
+  if (lacksCurrentRelease(version)) throw missingFeatureError(version, feature);
 }
 
 /**

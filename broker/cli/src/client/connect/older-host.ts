@@ -14,9 +14,12 @@ function isEarlier(running: string, other: string): boolean {
   return (major - otherMajor || minor - otherMinor) < 0;
 }
 
-/** Whether commands refuse a host of this version. Another maker's broker reports none, and is not refused. */
+/**
+ * Whether commands refuse a host of this version. They refuse only releases of reelhost: another maker's broker reports
+ * no version, and the conformance suite's scripted broker reports 0.0.0.
+ */
 export function isTooOld(running: string | undefined): boolean {
-  return running !== undefined && isEarlier(running, PREVIOUS_RELEASE);
+  return running !== undefined && running !== '0.0.0' && isEarlier(running, PREVIOUS_RELEASE);
 }
 
 /** Whether a host of this version lacks what this release has added. */

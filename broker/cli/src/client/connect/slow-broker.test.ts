@@ -1,5 +1,5 @@
 /** How long commands and `up` wait for a broker that is late. The socket is real, and the clock is not. */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { ScriptedBroker } from '@reelhost/conformance';
@@ -127,7 +127,9 @@ it('a submit allows a host ten minutes to apply an edited configuration', async 
   writeFileSync(file, '# edited');
   upWith([]);
   const failed = vi.fn();
-  const reloaded = reloadIfChanged(host.stateDir, { ...readUpStatus(host.stateDir), source: { file } }).catch(failed);
+  const places = { ...host, socket: join(host.stateDir, 'none') };
+  const reloaded = reloadIfChanged(places, { ...readUpStatus(host.stateDir), source: { file } }).catch(failed);
+  while (readdirSync(join(host.stateDir, HOST_FILES.upRequests)).length === 0) await wait(10);
   vi.advanceTimersByTime(599_000);
   // It polls by the real clock.
   await wait(300);

@@ -4,7 +4,8 @@ import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/contra
 import type { RuntimeView, StatsView } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { textOf } from '../../core/json-fields.js';
-import { codeOf, connect, inspect } from '../connect/connection.js';
+import { codeOf, connectToAnyRelease, inspect } from '../connect/connection.js';
+import { HostTooOld, isTooOld } from '../connect/older-host.js';
 import { type Activity, findEntries, findHolder, inBatches, type JobEntry, readActivity } from '../jobs/history.js';
 
 /** A job that occupies an executor. A job that is being cancelled still counts. */
@@ -150,19 +151,37 @@ export async function readConnected(
   }
 }
 
-/** Connects to the broker for the duration of `ask`. @throws BrokerError */
+/**
+ * Connects to the broker for the duration of `ask`. It accepts a host of any release, so that `status`, `doctor` and
+ * `stop` can show and stop an old one.
+ * @throws BrokerError; HostTooOld if such a host fails to answer `ask`
+ */
 export async function askBroker<T>(
   socket: string,
   withinMs: number,
   ask: (client: BrokerClient) => Promise<T>,
 ): Promise<T> {
   const limits = { connectTimeoutMs: withinMs, requestTimeoutMs: withinMs };
-  const client = await connect(socket, 'status', { ...limits, reconnect: false });
+  const client = await connectToAnyRelease(socket, 'status', { ...limits, reconnect: false });
   try {
     return await ask(client);
+  } catch (error) {
+    throw isTooOld(client.terms.brokerVersion) ? new HostTooOld(client.terms.brokerVersion) : error;
   } finally {
     void client.close();
   }
+}
+
+/**
+ * Refuses a host that is too old, for a command that reaches its host through files. A broker that does not answer is
+ * not refused, because those files also work without one.
+ * @throws HostTooOld
+ */
+export async function refuseOldHost(socket: string): Promise<void> {
+  const running = await askBroker(socket, ANSWER_WITHIN_MS, async ({ terms }) => terms.brokerVersion).catch(
+    () => undefined,
+  );
+  if (isTooOld(running)) throw new HostTooOld(running);
 }
 
 /**

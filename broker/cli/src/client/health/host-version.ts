@@ -1,6 +1,7 @@
 /** Warns when the running host is older than this command. */
 import { LOCAL_HOST } from '../../config/local-host-config.js';
-import { version } from '../../version.js';
+import { PREVIOUS_RELEASE, version } from '../../version.js';
+import { isTooOld } from '../connect/older-host.js';
 import { isUpAlive, type UpStatus } from '../state-dir/status-file.js';
 import type { Trouble } from './trouble.js';
 
@@ -14,7 +15,8 @@ export function versionWarnings(
   // Return early for equal versions, the usual case, because `localeCompare` would load ICU's collation data.
   if (!running || running === installed) return [];
   if (release(running).localeCompare(release(installed), 'en', { numeric: true }) >= 0) return [];
-  const message = `the running host is version ${running}, older than this command (${installed})`;
+  const refusal = isTooOld(running) ? `, which needs ${PREVIOUS_RELEASE} or later to use it` : '';
+  const message = `the running host is version ${running}, older than this command (${installed})${refusal}`;
   const fix =
     up !== null && isUpAlive(up) && up.config === LOCAL_HOST
       ? 'restart it: reelhost stop --wait; your next "run" or "submit" starts the new version'

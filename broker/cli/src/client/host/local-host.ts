@@ -32,6 +32,7 @@ import {
   noteBrokerError,
   noteBrokerWait,
 } from '../connect/next-broker.js';
+import { HostTooOld } from '../connect/older-host.js';
 import { connectToSlowBroker } from '../connect/slow-broker.js';
 import { readBrokerStatus } from '../health/broker-status.js';
 import { isFfmpeg, isProbing, PROBING_TEXT, PROBING_WITHIN_MS, pollDelayMs } from '../health/ffmpeg-probing.js';
@@ -110,7 +111,7 @@ async function tryHost(options: HostChoice, note: (text: string) => void): Promi
   const attempt: Attempt = { options, note, host, askedAt: Date.now(), ownHost: 'none' };
   const up = readUpStatus(host.stateDir);
   // Reload an on-demand host automatically, because the user did not start it and would not think of reloading it.
-  if (up?.config === LOCAL_HOST) await reloadIfChanged(host.stateDir, up);
+  if (up?.config === LOCAL_HOST) await reloadIfChanged(host, up);
   if (isStopping(up) && !isOwnWorkOfJob(options)) {
     const unless = enclosingJob() === undefined ? '' : ', unless it drains and this script waits for them';
     note(`the host is stopping; new jobs wait for its next start${unless}`);
@@ -343,6 +344,7 @@ async function tryConnect({ host, options, note }: Attempt): Promise<Connection 
     return { client, lost };
   } catch (error) {
     if (codeOf(error) === 'not_running') return undefined;
+    if (error instanceof HostTooOld) throw error;
     const code = codeOf(error) === 'socket_forbidden' ? ExitCode.badConfig : ExitCode.unhealthy;
     throw new CommandError(code, `the broker: ${(error as Error).message}`, { cause: error });
   }

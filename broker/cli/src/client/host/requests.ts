@@ -22,9 +22,11 @@ import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import { processMark } from '@reelhost/daemon/platform/processes';
 import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import { hasChanged } from '../../config/config-source.js';
+import type { HostPaths } from '../../config/paths.js';
 import { CommandError, ExitCode, type ExitCodeValue } from '../../exit-codes.js';
 import { NOTE_AFTER_MS, noteBrokerWait } from '../connect/next-broker.js';
 import { HostTooOld } from '../connect/older-host.js';
+import { refuseOldHost } from '../health/broker-status.js';
 import type { UpLog } from '../state-dir/host-log.js';
 import { isUpAlive, isUpStopping, readUpStatus, signalUp, type UpStatus } from '../state-dir/status-file.js';
 import type { Patience } from './patience.js';
@@ -122,7 +124,7 @@ export async function askToStop(
   request: Extract<UpRequest, { type: 'stop' | 'drain' }>,
 ): Promise<boolean> {
   if (isUpStopping(readUpStatus(stateDir))) return false;
-  if (request.type === 'drain' || up.takesStop === true) {
+  if (request.type === 'drain' ? up.stopping !== undefined : up.takesStop === true) {
     try {
       // Do not wait for a reply to `stop`, so that it works like a signal: a frozen `up` finds the request once it
       // resumes.
@@ -140,8 +142,12 @@ export async function askToStop(
 }
 
 /** Makes a host reload if its configuration file has changed. @throws CommandError badConfig if the file is invalid */
-export async function reloadIfChanged(stateDir: string, up: UpStatus): Promise<void> {
+export async function reloadIfChanged(
+  { stateDir, socket }: Pick<HostPaths, 'stateDir' | 'socket'>,
+  up: UpStatus,
+): Promise<void> {
   if (up.source === undefined || up.stopping === true || !isUpAlive(up) || !hasChanged(up.source)) return;
+  await refuseOldHost(socket);
   await askUpWithLongTimeout(stateDir, up, { type: 'reload' });
 }
 

@@ -11,22 +11,23 @@ import type { BencherConfig } from '../../config/bencher-table.js';
 import type { ConfigSource } from '../../config/config-source.js';
 import type { PartVariable, PartView } from '../../config/part.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
+import { version } from '../../version.js';
 
 /** The status of one component (`part` in JSON). Times are Unix milliseconds. */
 export interface UpPartStatus {
   readonly name: string;
   /** The name by which the broker knows it, if it is an executor. */
   readonly executor?: string | undefined;
-  /** The watched folder, if it is a `[[watch]]`. Missing up to 0.14.0. */
+  /** The watched folder, if it is a `[[watch]]`. */
   readonly folder?: string | undefined;
   readonly variables?: readonly PartVariable[] | undefined;
-  /** An executor's `stop_sec`. Missing before 0.6.0. */
+  /** An executor's `stop_sec`. */
   readonly stopSec?: number | undefined;
   /** A task's `stop_signal`, if it has one. */
   readonly stopSignal?: string | undefined;
   /** Set for an executor with `resident = true`. */
   readonly resident?: boolean;
-  /** Set for an executor that is part of reelhost. Missing before 0.12.0. */
+  /** Set for an executor that is part of reelhost. */
   readonly builtIn?: boolean;
   /** The jobs after which the component will stop or restart, if it is draining. */
   readonly leavesAfter?: readonly string[] | null;
@@ -52,8 +53,8 @@ export interface UpPartStatus {
   /** Why the component last failed, usually in words from its own log or standard error. */
   readonly lastError: string | null;
   /**
-   * Whether the component is an executor that has not connected since its last crash. The field is missing up to 0.7.0,
-   * and also if `up` runs no broker.
+   * Whether the component is an executor that has not connected since its last crash. The field is missing if `up` runs
+   * no broker.
    */
   readonly crashed?: boolean;
   /** Null if it has never exited. */
@@ -80,9 +81,11 @@ export interface UpStatus {
   readonly mark: string | null;
   /**
    * Identifies the system boot during which `up` wrote this file. A file from an earlier boot is stale, because all the
-   * processes that it lists have ended. Releases before 0.3.0 do not write this field.
+   * processes that it lists have ended.
    */
   readonly boot?: string | null;
+  /** The version of `up`. The previous release does not write it. `status --json` leaves it out. */
+  readonly version?: string;
   readonly config: string;
   readonly startedAt: number;
   /** The file that a reload reads. */
@@ -92,13 +95,13 @@ export interface UpStatus {
    * other file.
    */
   readonly bencher?: BencherConfig | undefined;
-  /** Whether `up` is stopping. Missing in old releases, whose `up` accepts no requests from other commands. */
+  /** Whether `up` is stopping. */
   readonly stopping?: boolean;
-  /** Whether `up` accepts the `stop` request. Missing before 0.5.0. */
+  /** Whether `up` accepts the `stop` request. */
   readonly takesStop?: boolean;
   /** The components that it supervises. */
   readonly parts: readonly UpPartStatus[];
-  /** The scripts of the running executors. Missing up to 0.13.0. `status --json` leaves them out. */
+  /** The scripts of the running executors. `status --json` leaves them out. */
   readonly scripts?: readonly LoadedScript[];
 }
 
@@ -112,6 +115,7 @@ export function writeUpStatus(stateDir: string, content: Omit<UpStatus, 'schema'
     schema: 'reelhost.up-status/1',
     pid: process.pid,
     mark: processMark(process.pid),
+    version,
     takesStop: true,
     ...content,
   };
