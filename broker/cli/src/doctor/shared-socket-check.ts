@@ -14,7 +14,7 @@ export async function checkSharedSocket(socket: string, brokerArgs: readonly str
   const problem = await peerLookupProblem();
   if (problem === undefined)
     return [pass('socket_user', 'the socket is shared, and the kernel names the user of each connection')];
-  const message = `${problem}, so your Tay clients and SDKs before 0.4.0 count as another user of the shared socket`;
+  const message = `${problem}, so your Tay clients count as another user of the shared socket`;
   const forClients = `install Perl, or give those programs the path ${socket}${OWNER_SOCKET_SUFFIX}`;
   const forExecutors = 'Without the lookup, an [[executor]] that runs as another user needs private_socket = false';
   return [warn('socket_user', message, `${forClients}. ${forExecutors}`)];

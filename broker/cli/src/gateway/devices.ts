@@ -49,16 +49,16 @@ interface Device extends Readonly<Record<string, unknown>> {
   /** When the device was revoked, or null. */
   readonly revokedAt: string | null;
   readonly connected: boolean;
-  /** The reasons why the host takes no work. Absent at gateways before 0.4.0. */
-  readonly causes?: readonly Cause[];
+  /** The reasons why the host takes no work. */
+  readonly causes: readonly Cause[];
   /** When the device was last seen. Null if it has never connected. */
   readonly lastSeenAt: string | null;
   /** When two hosts were last seen using this device's key. Null unless that was within the past day. */
   readonly sharedKeyAt?: string | null;
   /** The failure for which the host is quarantined. Null if it is not. */
   readonly quarantine?: { readonly code: string; readonly message: string } | null;
-  /** The tasks that the device offers, or offered when it was last connected. Absent at gateways before 0.7.0. */
-  readonly tasks?: readonly OfferedTask[];
+  /** The tasks that the device offers, or offered when it was last connected. */
+  readonly tasks: readonly OfferedTask[];
 }
 
 async function readDevices(options: GatewayLocation): Promise<readonly Device[]> {
@@ -67,11 +67,11 @@ async function readDevices(options: GatewayLocation): Promise<readonly Device[]>
 
 /** Lists the devices, the senders, and the pool workers that offer tasks. */
 export async function devices(options: GatewayLocation & { json?: boolean; color: ColorFlag }): Promise<number> {
-  const { devices: found, workers = [] } = await askGateway<{
+  const { devices: found, workers } = await askGateway<{
     devices: readonly Device[];
-    workers?: readonly Worker[];
+    workers: readonly Worker[];
   }>(options, 'GET', '/devices');
-  const senders = (await readSenders(options)) ?? [];
+  const senders = await readSenders(options);
   if (options.json === true) {
     printJson({ schema: 'reelhost.devices/1', devices: found, senders, workers });
     return ExitCode.done;
@@ -89,7 +89,7 @@ export async function devices(options: GatewayLocation & { json?: boolean; color
   if (found.length > 0)
     print(colors.dim(head), ...lines, ...found.flatMap(detailsOf), ...found.flatMap(warningsOf).map(colors.red));
   const offering = [
-    ...found.map(({ name, deviceId, tasks = [] }) => ({ name: name ?? deviceId, tasks })),
+    ...found.map(({ name, deviceId, tasks }) => ({ name: name ?? deviceId, tasks })),
     ...workers.map(({ name, tasks }) => ({ name: `${name} (pool)`, tasks })),
   ].filter(({ tasks }) => tasks.length > 0);
   if (offering.length > 0) print(...offering.map(offersOf), ...offering.flatMap(taskWarningsOf).map(colors.red));
@@ -116,7 +116,7 @@ function when(time: string | null): string {
   return time === null ? 'never' : formatMoment(new Date(time));
 }
 
-function stateOf({ revokedAt, connected, lastSeenAt, causes: [cause] = [], quarantine }: Device): string {
+function stateOf({ revokedAt, connected, lastSeenAt, causes: [cause], quarantine }: Device): string {
   if (revokedAt !== null) return `revoked ${when(revokedAt)}`;
   if (!connected) return lastSeenAt === null ? 'not connected yet' : `last seen ${when(lastSeenAt)}`;
   if (cause !== undefined) return causeText(cause);
@@ -131,7 +131,7 @@ function causeText({ text, isFault, since }: Cause): string {
  * Returns lines about why a device takes no work, for the details that the table omits: further reasons, the end of a
  * pause, or the owner's note.
  */
-function detailsOf({ name, deviceId, connected, causes = [] }: Device): string[] {
+function detailsOf({ name, deviceId, connected, causes }: Device): string[] {
   return causes.flatMap((cause, at) => {
     const { until, note } = cause;
     if (connected && at === 0 && until === null && note === null) return [];
@@ -187,7 +187,7 @@ function matching(all: readonly Device[], wanted: string): readonly Device[] {
 
 /** Returns the sender that matches, if any. @throws CommandError if a runner or another sender matches as well */
 async function findSender(wanted: string, location: GatewayLocation): Promise<Sender | undefined> {
-  const senders = ((await readSenders(location)) ?? []).filter(
+  const senders = (await readSenders(location)).filter(
     ({ senderId, name, revokedAt }) =>
       senderId === wanted ||
       (revokedAt === null && (name === wanted || (wanted !== '' && senderId.startsWith(wanted)))),

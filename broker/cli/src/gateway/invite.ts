@@ -1,10 +1,9 @@
 /** Implements `reelhost gateway invite`, which prints a code for one other host to join, and the line to type there. */
 import { isLoopback } from '@reelhost/daemon/net/loopback';
-import { CommandError, ExitCode } from '../exit-codes.js';
+import { ExitCode } from '../exit-codes.js';
 import { formatMoment } from '../terminal/amounts.js';
 import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { askGateway, type GatewayLocation } from './owner-access.js';
-import { readSenders } from './senders.js';
 
 interface Invitation extends Readonly<Record<string, unknown>> {
   readonly orgId: string;
@@ -24,13 +23,6 @@ export async function invite(
   options: GatewayLocation & { org?: string; sender?: string; json?: boolean },
 ): Promise<number> {
   const { org, sender } = options;
-  // Refuse if the gateway is too old to know senders, because it would ignore `--sender` and invite a runner.
-  if (sender !== undefined && (await readSenders(options)) === undefined) {
-    throw new CommandError(
-      ExitCode.unexpected,
-      'the running gateway is too old for senders; restart it with this release',
-    );
-  }
   const body = { orgId: org, sender };
   const invitation = await askGateway<Invitation>(options, 'POST', '/invitations', body);
   const { orgId, expiresAt, gateway, command } = invitation;

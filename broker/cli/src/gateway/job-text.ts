@@ -16,8 +16,8 @@ export interface GatewayJob extends Readonly<Record<string, unknown>> {
   /** `Queued`, `Assigned`, `Running`, `Succeeded`, `Failed`, `Expired` or `Cancelled`. */
   readonly state: string;
   readonly jobType: string;
-  /** The offered task that it runs, or null. Absent if the gateway is older than 0.15.0. */
-  readonly task?: string | null;
+  /** The offered task that it runs, or null. */
+  readonly task: string | null;
   /** The engine client's id of the work that the job belongs to. */
   readonly executionId: string;
   /** The name of the job's runner. Null if no runner has taken the job. */

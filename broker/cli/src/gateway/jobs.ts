@@ -1,7 +1,7 @@
 /** Lists, shows and cancels the jobs of a gateway, for `reelhost gateway jobs`. */
 
 import { shellWord } from '@reelhost/protocol/internal';
-import { CommandError, ExitCode, usage } from '../exit-codes.js';
+import { ExitCode, usage } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { type ColorFlag, colorsFor, print, printJson, printNotice } from '../terminal/terminal.js';
 import { type DetailedJob, type GatewayJob, jobLines, jobTable } from './job-text.js';
@@ -40,7 +40,6 @@ export async function gatewayJobs(id: string | undefined, options: GatewayJobsOp
   if ((options.limit ?? 1) < 1) throw usage('--limit must be at least 1');
   const query = await queryOf(options);
   if (id !== undefined && Object.keys(query).length > 0) throw usage('give a job id or filters, not both');
-  if (options.task !== undefined) await requireTaskFilter(options);
   const job = id === undefined ? undefined : await readJob(id, options);
   if (options.cancel === true) await cancel(job === undefined ? await cancellable(query, options) : [job], options);
   else if (job === undefined) await list(query, options);
@@ -58,18 +57,6 @@ async function queryOf(options: GatewayJobsOptions): Promise<Query> {
     if (value !== undefined) query[parameter] = flag === 'runner' ? await runnerKeyOf(value, options) : value;
   }
   return query;
-}
-
-/**
- * Checks that the gateway knows the `task` filter, by listing jobs with an empty one. A gateway that is too old rejects
- * the unknown filter, while a newer one ignores it because it is empty.
- */
-async function requireTaskFilter(location: GatewayLocation): Promise<void> {
-  await askGateway(location, 'GET', '/jobs?limit=1&task=').catch((error: unknown) => {
-    if (!(error instanceof CommandError && error.cause === 'bad_request')) throw error;
-    const message = 'the running gateway is too old for --task; restart it with this version of reelhost';
-    throw new CommandError(ExitCode.unexpected, message, { cause: error });
-  });
 }
 
 async function list(query: Query, options: GatewayJobsOptions): Promise<void> {

@@ -38,15 +38,10 @@ export async function askGateway<T extends Fields>(
     const fields = JSON.parse(answer.text) as T;
     if (answer.status < 400) return fields;
     const message = `the gateway rejected the request: ${String(fields['message'])}`;
-    throw new CommandError(ExitCode.unexpected, message, { cause: fields['error'] });
+    throw new CommandError(ExitCode.unexpected, message);
   }
   const advice = 'start it with "reelhost gateway", or pass its --state-dir';
   throw new CommandError(ExitCode.notRunning, `no gateway is running with the state directory ${folder}: ${advice}`);
-}
-
-/** Whether {@link askGateway} failed because the running gateway is too old for the route. */
-export function hasNoRoute(error: unknown): boolean {
-  return error instanceof CommandError && error.cause === 'not_found';
 }
 
 /** The gateway's state directory, from `--state-dir`. */

@@ -3,7 +3,7 @@ import { ExitCode } from '../exit-codes.js';
 import { formatMoment } from '../terminal/amounts.js';
 import { cut, table } from '../terminal/table.js';
 import { print, printJson } from '../terminal/terminal.js';
-import { askGateway, type GatewayLocation, hasNoRoute } from './owner-access.js';
+import { askGateway, type GatewayLocation } from './owner-access.js';
 
 const MAX_NAME_WIDTH = 30;
 const MAX_STATE_WIDTH = 80;
@@ -20,14 +20,8 @@ export interface Sender extends Readonly<Record<string, unknown>> {
   readonly revokedAt: string | null;
 }
 
-/** Returns the senders, or undefined for a gateway before 0.7.0, which may still run after an upgrade. */
-export async function readSenders(location: GatewayLocation): Promise<readonly Sender[] | undefined> {
-  try {
-    return (await askGateway<{ senders: readonly Sender[] }>(location, 'GET', '/senders')).senders;
-  } catch (error) {
-    if (hasNoRoute(error)) return undefined;
-    throw error;
-  }
+export async function readSenders(location: GatewayLocation): Promise<readonly Sender[]> {
+  return (await askGateway<{ senders: readonly Sender[] }>(location, 'GET', '/senders')).senders;
 }
 
 /** Returns the headings, and then one line for each sender. */

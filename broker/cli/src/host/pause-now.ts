@@ -200,7 +200,7 @@ function named({ id, from, what, name, ops, suspended, currentSteps }: JobEntry)
   const reason = [step && `its step ${stepName(step.stepPath)} runs on`, stage === 'partly paused' && detail]
     .filter(Boolean)
     .join(': ');
-  // A remote job's name goes into `what`, as in the JSON of 0.4.0. A local job's name has a field of its own.
+  // A remote job's name goes into `what`, while a local job's name has a field of its own.
   const title = from === 'local' && name !== undefined ? { what, name } : { what: name ?? what };
   return { id, from, ...title, ...(reason && { reason }) };
 }

@@ -2,8 +2,7 @@
 import { readHostFile } from '@reelhost/daemon/contracts/host-files';
 import { isPausedNow, readGate, readGuest, type WorkGate } from '@reelhost/daemon/contracts/work-gate';
 import type { HostPolicy } from '@reelhost/protocol';
-import { versionWarnings } from '../client/health/host-version.js';
-import { describePauseLimits, limitedBy, OLDER_BRIDGE } from '../client/jobs/interruption-effects.js';
+import { describePauseLimits, limitedBy } from '../client/jobs/interruption-effects.js';
 import { shortId } from '../client/jobs/job-ids.js';
 import { GATEWAY_PAUSE, readBridgeStatus, readRemoteJobs } from '../client/state-dir/bridge-status.js';
 import { isUpAlive, isUpStopping, readUpStatus } from '../client/state-dir/status-file.js';
@@ -23,7 +22,7 @@ import {
   withClosedSessions,
 } from './pause-now.js';
 import { awaitUnload } from './unload-wait.js';
-import { askWhatRuns, toStartLines, untilNothingRuns, workLeft } from './work-left.js';
+import { toStartLines, untilNothingRuns, workLeft } from './work-left.js';
 
 const NEXT_JOB_FAILS = 'Meanwhile a ReelBolt workflow fails unless another machine takes its next job.';
 
@@ -121,9 +120,6 @@ async function pauseNow(host: RunningHost, options: PauseOptions): Promise<numbe
   if (options.json === true) return code;
   print(...droppedEndLines(earlier, until), ...(await workflowLines(host)));
   print(...describeEffect(effect, waits, until, isStopping(host)), ...exemptLines(exempt));
-  if (remote.jobs.some(({ from, isReplayed }) => from === 'gateway' && isReplayed === undefined))
-    printNotice(OLDER_BRIDGE);
-  if (running > 0) await warnOfOlderHost(host);
   if (!waits) return code;
   if (running > 0) await awaitEffect(host, remote, true);
   await awaitUnload(host, remote, exempt);
@@ -208,13 +204,6 @@ function answer(options: { json?: boolean }, answered: Answer, text: string): nu
   if (options.json === true) printJson({ schema: 'reelhost.pause/1', ...answered });
   else print(`${text}${because}`);
   return answered.heard === 'silent' ? ExitCode.unhealthy : ExitCode.done;
-}
-
-/** Warns of an outdated host, because one before 0.4.0 treats `--now` as a plain pause. */
-async function warnOfOlderHost(host: RunningHost): Promise<void> {
-  const up = readUpStatus(host.stateDir);
-  for (const { message, fix } of versionWarnings((await askWhatRuns(host)).stats?.version, up))
-    printNotice(`${message}, and may not support --now; ${fix}`);
 }
 
 function exemptLines(exempt: readonly string[]): string[] {

@@ -127,8 +127,6 @@ export function outageLines(running: readonly JobEntry[]): string[] {
  * job may be a script that cannot finish until the pause ends.
  */
 export async function leavingResidents(host: RunningHost, exempt: readonly string[]): Promise<string[]> {
-  // Skip the query if the host has no resident executors. A broker of an earlier release may refuse it, which would
-  // look like a missing broker.
   if (readUpStatus(host.stateDir)?.parts.some(({ resident }) => resident) !== true) return [];
   const answer = await askAcrossRestarts(
     host,

@@ -20,7 +20,6 @@ import {
 import {
   HANDED_BACK_REASON,
   NEEDS_ANOTHER_MACHINE,
-  OLDER_BRIDGE,
   OWNER_STOPPED_REASON,
 } from '../client/jobs/interruption-effects.js';
 import {
@@ -242,7 +241,6 @@ async function endedByBridge(client: BrokerClient, job: JobEntry, held: BridgeJo
     const text = `${shortId(job)} is ${stopped ? 'stopped' : 'still stopping'}. ${RUN_FAILS}`;
     return { id, stopped, failedRun: true, text };
   }
-  if (held.isReplayed === undefined) printNotice(OLDER_BRIDGE);
   const text = stopped
     ? 'is stopped here and handed back to the gateway'
     : 'is handed back to the gateway once its program has stopped';

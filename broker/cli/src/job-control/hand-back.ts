@@ -17,7 +17,7 @@ import { readBridgeStatus } from '../client/state-dir/bridge-status.js';
 const POLL_MS = 100;
 /** How long to wait for a job to appear in the bridge's status file, which lists a new job only after a delay. */
 const STATUS_LAG_MS = 500;
-/** The wait for the bridge is limited, because a bridge of 0.3.0 or earlier never answers. */
+/** The wait for the bridge is limited, because a stuck bridge never answers. */
 const ANSWER_WITHIN_MS = 5_000;
 const SHORTEST_ID = 4;
 

@@ -50,8 +50,7 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
   const states = filter?.states ?? RETRIABLE;
   const { jobs, foreign } = await withBroker({ ...options, submits: true }, async (client, { runs }) => {
     if (filter === undefined) return { jobs: await findJobs(client, ids), foreign: 0 };
-    // With `--failed`, an unknown task only warns, because `--failed --task NAME` has accepted any name since 0.2.0.
-    const found = await selectJobs(client, { ...filter, states, onlyWarns: options.failed }, runs);
+    const found = await selectJobs(client, { ...filter, states }, runs);
     return { ...found, jobs: found.jobs.toSorted(newestFirst).reverse() };
   });
   printForeignCount(foreign);
@@ -142,7 +141,7 @@ export async function retryAll(
     } catch (error) {
       if (!(error instanceof BrokerError && ['retry_rejected', 'not_found'].includes(error.code))) throw error;
       // Ignore this refusal, because retrying the job's dependency has already revived the job. `revived` may lack it,
-      // because a broker of 0.2.0 lists at most 1,024 revived jobs.
+      // because the broker lists only as many jobs as fit into a frame.
       if (error.details.reason === 'not_failed' && hasFailedWithDependency(job)) return;
       if (error.details.reason === 'dependency_failed') blocked.add(job);
       const hint = job.state === 'done' && isCommandTask(job.task) ? `; use: reelhost rerun ${shortId(job)}` : '';

@@ -64,8 +64,7 @@ describe('filters', { timeout: 180_000 }, () => {
     ];
     expect(await list('--task', 'hold', '--waiting')).toHaveLength(600);
     expect(await user.run('cancel', '--task', 'wide', '--task', 'hodl')).toMatchObject(refusal('did you mean hold?'));
-    const typo = await user.run('retry', '--failed', '--task', 'hodl');
-    expect(typo).toMatchObject({ code: 0, err: expect.stringMatching(/^warning: .*did you mean hold/) });
+    expect(await user.run('retry', '--failed', '--task', 'hodl')).toMatchObject(refusal('did you mean hold?'));
     expect(await user.run('cancel', '--all')).toEqual({
       code: 0,
       out: 'cancelled 617 jobs: 600 waiting, 17 running\n',
@@ -76,7 +75,7 @@ describe('filters', { timeout: 180_000 }, () => {
     for (const id of foreign) expect((await client.status(id)).state).toBe('available');
   });
 
-  it('retry more dependents than a broker of 0.2.0 would list', async () => {
+  it('retry and list more than a thousand dependents', async () => {
     const root = await enqueue('chain', {});
     await times(1_100, () => enqueue('chain', {}, { after: [root] }));
     expect((await user.run('cancel', root)).err).toContain('1100 dependent jobs failed too');

@@ -196,7 +196,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     if (!isCancelled && !(await pipes.drained()) && outcome.state === 'completed')
       throw new CommandError(
         ExitCode.unhealthy,
-        'the running host is too old to pass standard output; run "reelhost stop" and try again',
+        'the encode is done, but its standard output did not reach this command; run it again',
       );
     // Keep a step's log file, so that a replay can print it again for a script that reads measurements from it.
     const isLogShown = await (isNested ? log.drain() : log.finish());

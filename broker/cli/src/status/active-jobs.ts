@@ -34,9 +34,8 @@ export function activeJobs({ broker, bridge, bencher }: HostStatus): ActiveJob[]
   return jobs;
 }
 
-/** Returns a remote job's name and organisation. A bridge before 0.4.0 reports them only in `display`. */
+/** Returns a remote job's name and organisation. */
 function namesOf(job: BridgeJob | undefined): Pick<JobEntry, 'name' | 'org'> {
-  const name = job?.name ?? [job?.display?.projectName, job?.display?.workflowName].filter(Boolean).join(' · ');
-  const org = job?.org ?? job?.display?.workspaceName;
+  const { name, org } = job ?? {};
   return { ...(name && { name }), ...(org && { org }) };
 }

@@ -21,7 +21,7 @@ const PROBLEMS = {
     'its executor does not declare it idempotent',
     'if it may run twice, add idempotent = true to its [[executor]]',
   ],
-  other_gateway: ['the gateway is not a reelhost gateway of 0.4.0 or later', 'remove offer, or join such a gateway'],
+  other_gateway: ['the gateway is not a reelhost gateway', 'remove offer, or join a reelhost gateway'],
 } as const;
 
 export function readOffers({ executors }: BrokerStatus, { isOtherGateway }: BridgeStatus): OfferStatus[] {

@@ -1,4 +1,4 @@
-/** The commands take a job's pace and outage from fields, or from the sentences of an executor up to 0.8.0. */
+/** The commands take a job's pace and outage from fields, and the pace also from the text that ReelBolt's protocol carries. */
 import { BrokerClient } from '@reelhost/sdk';
 import { expect, it } from 'vitest';
 import { config, dir, PACKAGE, reelhost, Up } from '../../tests/host.js';
@@ -22,11 +22,9 @@ it.each([
     { detail: 'nobody answers', outage: { gateway: GATEWAY, why: 'refused (twice)', since: 86_400_000 } },
   ],
   [
-    'the sentences of 0.8.0 alone',
+    'a pace in text alone',
     { detail: 'time 0:40, speed 7.21x, eta 0:12' },
-    {
-      detail: `waiting for the fleet: the gateway is unavailable: refused (twice) (${GATEWAY}, no answer since 1970-01-02T00:00:00.000Z)`,
-    },
+    { detail: 'nobody answers', outage: { gateway: GATEWAY, why: 'refused (twice)', since: 86_400_000 } },
   ],
 ])('shows the pace and warns of the outage from %s', async (_, encode, outage) => {
   const command = JSON.stringify([process.execPath, '--input-type=module', '-e', EXECUTOR]);

@@ -175,7 +175,7 @@ describe('a named task', { timeout: 180_000 }, () => {
     expect(JSON.parse(await user.ok('submit', '--json', '--', 'date'))).toMatchObject({ task: 'date' });
   });
 
-  it('takes key=value, --env and --stdin, and the forms with "--" of earlier releases', async () => {
+  it('takes key=value, --env and --stdin, and the forms with "--"', async () => {
     expect(stdoutOf(await sh('echo in | reelhost submit say word=a --env LEVEL=3 --stdin - --wait'))).toBe(
       'a unset 3\nin\n',
     );

@@ -58,7 +58,7 @@ function paceOf({ pace, detail }: ProgressFacts): ShownPace {
 
 /**
  * Parses an encode's speed, time left and time written from a progress report's `detail`. A report lacks the `pace`
- * field if it comes from an executor or a broker up to 0.8.0, or from a runner through ReelBolt's protocol.
+ * field if it comes from a runner through ReelBolt's protocol.
  */
 function paceInText(detail: string): ShownPace {
   const [speed, left, time] = [/speed ([\d.]+)x/, /eta ([\d:]+)/, /time ([\d:.]+)/].map(

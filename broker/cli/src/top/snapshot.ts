@@ -1,5 +1,3 @@
-/** Reads what `top` shows. The cost of a read depends on the size of the screen, not on the length of the queue. */
-import type { JobView } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { inspect } from '../client/connect/connection.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';
@@ -22,7 +20,7 @@ import { fieldsOf, numberOf, textOf } from '../core/json-fields.js';
 import { resultText, stepText } from '../jobs/job-text.js';
 import { type ActiveJob, activeJobs } from '../status/active-jobs.js';
 import { type HostStatus, readHostStatus } from '../status/host-status.js';
-import { WAITING_STATES, waitingCount } from '../status/job-lines.js';
+import { waitingCount } from '../status/job-lines.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { plain } from '../terminal/terminal.js';
 
@@ -190,24 +188,11 @@ async function readQueue(
 ): Promise<{ readonly jobs: readonly JobEntry[]; readonly unlisted: number }> {
   const total = waitingCount(host.broker);
   if (total === 0) return { jobs: [], unlisted: 0 };
-  const { data } = await inspect(client, 'jobs', { state: 'waiting', limit, topLevel: true }).catch(
-    async (error: unknown) => {
-      if (!(error instanceof BrokerError && error.code === 'invalid_inspect')) throw error;
-      return { data: await readNewestWaiting(client, limit) };
-    },
-  );
+  const { data } = await inspect(client, 'jobs', { state: 'waiting', limit, topLevel: true });
   const jobs = withCommandTitles(client, data)
     .filter((job) => wholeOf(job) === undefined)
     .map((job) => entryOf([job]));
   return { jobs, unlisted: Math.max(0, total - data.length) };
-}
-
-/** Reads the waiting jobs from a broker before 0.4.0, which lists only the newest jobs of one state. */
-async function readNewestWaiting(client: BrokerClient, limit: number): Promise<JobView[]> {
-  const pages = await Promise.all(WAITING_STATES.map((state) => inspect(client, 'jobs', { state, limit })));
-  return pages
-    .flatMap(({ data }) => data.toReversed().sort((a, b) => (b.priority ?? 0) - (a.priority ?? 0)))
-    .slice(0, limit);
 }
 
 /**

@@ -60,8 +60,7 @@ export interface FailureWatch {
 }
 
 /**
- * Subscribes to the broker's notifications of ended jobs, and collects the failures. It finds none with a broker before
- * 0.4.0, which refuses `watch_ends`.
+ * Subscribes to the broker's notifications of ended jobs, and collects the failures.
  * @throws CommandError if no host runs
  */
 export async function watchFailures(filter: JobFilter, since: number, options: PathOptions): Promise<FailureWatch> {

@@ -70,12 +70,8 @@ export async function followSubmitted(
   return followLive(client, handle, output, { interrupt, cancels: true }).finally(() => output.stop());
 }
 
-/** Checks that the host keeps the output of its jobs, and that this user may read it. @throws CommandError if not */
+/** Checks that this user may read the output of the host's jobs. @throws CommandError if not */
 export function requireOutput(client: BrokerClient): void {
-  if (client.terms.maxOutputBytes === undefined) {
-    const advice = 'run "reelhost stop --wait" and try again';
-    throw new CommandError(ExitCode.unhealthy, `the running host is too old to keep output; ${advice}`);
-  }
   requireOwner(requireStateDir(client));
 }
 

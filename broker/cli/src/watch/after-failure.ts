@@ -53,8 +53,8 @@ const INPUT_CHANGED_OR_MISSING = new Set(['input_changed', 'input_missing']);
 
 /**
  * Whether an encode has failed with a memory shortage, which means that it was killed while within its own memory
- * limit. A chunked encode never counts, because its failure is marked as retryable. Neither does a failure from an
- * executor before 0.13.0, which does not say why the encode was killed.
+ * limit. A chunked encode never counts, because its failure is marked as retryable. Neither does a stored failure
+ * that does not say why the encode was killed.
  */
 export function isShortage({ type, retryable, details }: Failure): boolean {
   const { reason } = fieldsOf(details);

@@ -20,7 +20,7 @@ export async function clearFleetOf(client: BrokerClient, stateDir: string, jobId
   const id = randomBytes(16).toString('hex');
   const args = { title: `a step of job ${jobId.slice(0, 8)}` };
   try {
-    // Use the harmless command `-version`, because an executor of 0.2.0 ignores `clears` and runs the command.
+    // An order needs a command, although the executor runs none if `clears` is set.
     writeLocalOrder(stateDir, id, { schema, cwd, umask, gateway, argv: ['-version'], unchecked: false, clears: jobId });
     await client.enqueue({ id, task: LOCAL_RUN_TASK, queue: partsQueue(jobId), args, retries: RETRIES });
   } catch {

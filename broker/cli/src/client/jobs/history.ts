@@ -245,14 +245,8 @@ export async function readActivity(client: Broker, since: number, stats: StatsVi
       };
     }),
     failedToday: Math.min(failed.size, MAX_COUNTED),
-    awaited: stats.awaited_tasks ?? (await awaitedTasks(client)),
+    awaited: stats.awaited_tasks ?? [],
   };
-}
-
-/** Finds the tasks of waiting jobs for an older broker, whose statistics lack `awaited_tasks`. */
-async function awaitedTasks(client: Broker): Promise<string[]> {
-  const { data } = await inspect(client, 'jobs', { limit: MAX_COUNTED, state: 'available' });
-  return [...new Set(data.map(({ task }) => task))];
 }
 
 /** Finds the entries whose id, on this host or at the gateway, begins with `id`. An op's id finds only that op. */

@@ -45,13 +45,6 @@ export const EARLY_ENDINGS: ReadonlyMap<string, string> = new Map([
 /** The warning for an interrupted Remotion session, which ReelBolt replays only if another host is available then. */
 export const NEEDS_ANOTHER_MACHINE = 'workflow run fails unless another machine takes it';
 
-/**
- * The notice to print if the bridge is 0.4.0 or older. Such a bridge omits `isReplayed` and reports every interrupted
- * job as handed back, even one whose workflow run fails.
- */
-export const OLDER_BRIDGE =
-  'the bridge is older than this command: at ReelBolt, an analysis or a compile fails its run instead';
-
 export type PauseLimits = Required<Pick<BridgeJob, 'resumeBy' | 'finishBy'>> &
   Pick<BridgeJob, 'continuesAt' | 'isReplayed'>;
 
@@ -76,10 +69,7 @@ export function limitedBy(gate: WorkGate, jobs: readonly BridgeJob[]): (BridgeJo
   return gate.isOpen ? [] : withPauseLimits(jobs).filter(({ isReplayed }) => isReplayed === true || isPausedNow(gate));
 }
 
-/**
- * Describes a paused job's deadline, as in `resume and finish by 10:42, or its workflow run fails`. Only a bridge of
- * 0.5.0 reports different times for resuming and finishing.
- */
+/** Describes a paused job's deadline, as in `resume and finish by 10:42, or its workflow run fails`. */
 export function describePauseLimits({ resumeBy, finishBy, isReplayed }: PauseLimits): string {
   const [resume, finish] = [resumeBy, finishBy].map((time) => formatMoment(new Date(time)));
   if (isReplayed === true) return `its session ends at ${finish}; resume earlier, or its workspace is lost`;

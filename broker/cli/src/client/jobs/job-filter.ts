@@ -34,8 +34,6 @@ export interface FilterFlags extends Partial<Readonly<Record<JobState, boolean>>
 export interface JobFilter {
   /** The task names as the user typed them. */
   readonly tasks?: readonly string[] | undefined;
-  /** If true, an unknown name in `tasks` prints a warning instead of throwing. */
-  readonly onlyWarns?: boolean | undefined;
   /** The tasks by their exact names at the broker. Used only if `tasks` is not set. */
   readonly keys?: readonly string[] | undefined;
   /** Text that the job's name must contain. */
@@ -137,7 +135,7 @@ export function printForeignCount(foreign: number): void {
 /** Finds at least the newest `limit` matches in each state. Steps and the parts of a chunked encode never match. */
 async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean, limit: number): Promise<JobEntry[]> {
   const { since = 0, states } = filter;
-  const tasks = filter.tasks ? await taskKeys(client, filter.tasks, hostRuns, filter.onlyWarns) : filter.keys;
+  const tasks = filter.tasks ? await taskKeys(client, filter.tasks, hostRuns) : filter.keys;
   const hasName = nameSearch(client, filter.find);
   const query = { limit, since, tasks, isWanted: hasName };
   if (states === undefined) return [...(await readHistory(client, query)).jobs];

@@ -4,7 +4,6 @@ import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run-task';
 import { nearest } from '@reelhost/daemon/nearest';
 import { jobTypeOfTask } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../../exit-codes.js';
-import { printNotice } from '../../terminal/terminal.js';
 import { type Broker, inspect } from '../connect/connection.js';
 import { readHistory } from './history.js';
 
@@ -20,14 +19,9 @@ const JOBS_FOR_ADVICE = 500;
 /**
  * Translates the task names that a user typed into the broker's task keys. A name is unknown if no executor serves it
  * and no job in the journal has it. While no host runs, such a name is accepted unless it resembles a known one.
- * @throws CommandError usage for an unknown name, unless `onlyWarns` is set
+ * @throws CommandError usage for an unknown name
  */
-export async function taskKeys(
-  client: Broker,
-  names: readonly string[],
-  hostRuns: boolean,
-  onlyWarns = false,
-): Promise<string[]> {
+export async function taskKeys(client: Broker, names: readonly string[], hostRuns: boolean): Promise<string[]> {
   const served = (await inspect(client, 'runtimes')).data.flatMap(({ tasks }) => Object.keys(tasks));
   const isKnown = async (task: string): Promise<boolean> =>
     served.includes(task) || (await readHistory(client, { limit: 0, tasks: [task] })).isCut;
@@ -35,7 +29,7 @@ export async function taskKeys(
     if (await isKnown(name)) return [name];
     const alias = TASK_ALIASES.get(name);
     if (alias !== undefined) return alias;
-    if (/[^,],[^,]/.test(name)) return taskKeys(client, name.split(',').filter(Boolean), hostRuns, onlyWarns);
+    if (/[^,],[^,]/.test(name)) return taskKeys(client, name.split(',').filter(Boolean), hostRuns);
     const remote = `reelbolt.${name}.v1`;
     if (await isKnown(remote)) return [remote];
     const recent = (await inspect(client, 'jobs', { limit: JOBS_FOR_ADVICE })).data.map(({ task }) => task);
@@ -45,9 +39,7 @@ export async function taskKeys(
     if (meant === undefined && !hostRuns) return [name];
     const advice = meant === undefined ? 'see: reelhost status' : `did you mean ${meant}?`;
     const problem = `no job has the task "${name}", and no executor serves it; ${advice}`;
-    if (!onlyWarns) throw new CommandError(ExitCode.usage, problem);
-    printNotice(`warning: ${problem}`);
-    return [name];
+    throw new CommandError(ExitCode.usage, problem);
   };
   return (await Promise.all(names.map(keysOf))).flat();
 }

@@ -34,8 +34,7 @@ export async function awaitJobs(client: BrokerClient, wait: JobWait): Promise<vo
   if (only !== undefined) void followProgress(only, (report) => unfinished.size === 0 || wait.show(report));
   const first = (): string => unfinished.values().next().value?.jobId ?? '';
   const endNotes = line && showWaits(client, first, line);
-  // Check for an endless wait only without a timeout, because a broker before 0.7.0 would report a timed wait as
-  // endless too.
+  // A wait with a timeout cannot be endless.
   const endless = wait.timeoutMs === undefined ? new EndlessWait(client, first) : undefined;
   try {
     await untilEnd(Promise.race([ended, endless?.found ?? ended]), interrupt, wait.timeoutMs);

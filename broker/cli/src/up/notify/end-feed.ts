@@ -2,7 +2,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { EndedJobs } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
-import { codeOf, connect } from '../../client/connect/connection.js';
+import { connect } from '../../client/connect/connection.js';
 import type { Ends } from '../../core/notices.js';
 import { readNotices } from './ended-jobs.js';
 import type { NotifyHost } from './notify-host.js';
@@ -66,9 +66,8 @@ export class EndFeed {
         this.#client = client;
         await lost;
         [since, pauseMs] = [Date.now(), CONNECT_AGAIN_MS];
-      } catch (error) {
-        if (codeOf(error) === 'unknown_message')
-          return this.host.log('warn', 'notify.failed', { reason: 'it needs a broker of 0.4.0 or later' });
+      } catch {
+        // The broker is away, so try again.
       } finally {
         this.#client = undefined;
         signal.removeEventListener('abort', lose);

@@ -26,9 +26,8 @@ export async function readNotices(
     const { id, state, endedAt, ops } = job;
     // Skip a job that has been retried meanwhile, and a session without work.
     if (state === 'waiting' || state === 'running' || ops.length === 0) continue;
-    // Take each job that was looked up out of the `unlisted` counts. Skipped jobs were already subtracted above, except
-    // with a broker of version 0.4.0, which does not send `skipped`.
-    const isSubtracted = skipped !== undefined && ops[0]?.skipped === true;
+    // Take each job that was looked up out of the `unlisted` counts. Skipped jobs were already subtracted above.
+    const isSubtracted = ops[0]?.skipped === true;
     if (isCounted.has(job) && !isSubtracted) unlisted[state] = Math.max(0, unlisted[state] - 1);
     if (!isAnnounced(client, job)) continue;
     const what = discreetName(client, job);
