@@ -1,10 +1,12 @@
 /** Which marks a name keeps from its earlier versions. */
-import { linkSync, rmSync, writeFileSync } from 'node:fs';
+import { linkSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileMark } from '@reelhost/daemon/contracts/local-run';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
 import { fingerprintsAfter } from './result-fingerprints.js';
+
+vi.mock('node:fs', { spy: true });
 
 const NONE = { results: [] };
 const marksOf = (...names) => names.map((name) => fileMark(join(dir, name)));
@@ -42,4 +44,14 @@ it("remembers that another file's segments need a backup until they are replaced
   const second = deliver(deliver(NONE, 3), 1, { wasOfAnother: true });
   expect(second.inherited).toEqual(marksOf('1', '2'));
   expect(deliver(second, 2).inherited).toEqual(marksOf('2'));
+});
+
+it('lists a large folder once for several jobs, and still keeps the segments that each has left', () => {
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  for (let at = 0; at < 1_100; at += 1) writeFileSync(join(dir, `other${at}.ts`), '');
+  readdirSync.mockClear();
+  const { results } = [2, 1, 4, 1].reduce((earlier, segments) => deliver(earlier, segments), NONE);
+  expect(results).toEqual(expect.arrayContaining(marksOf('list', '0', '1', '2', '3')));
+  expect(readdirSync).toHaveBeenCalledTimes(1);
 });

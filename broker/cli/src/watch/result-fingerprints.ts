@@ -11,10 +11,14 @@ import { readOutputMarks } from '@reelhost/daemon/contracts/output-marks';
 import { isBackup } from '@reelhost/daemon/fs/backups';
 import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { isPlaylist } from '@reelhost/daemon/fs/playlist-file';
+import { RecentListings } from '@reelhost/daemon/fs/recent-listings';
 import { fieldsOf, listOf, numberOf, textOf } from '../core/json-fields.js';
 import type { Memo } from './memory.js';
 
 type Fingerprints = Pick<Memo, 'results' | 'inherited'>;
+
+/** The fingerprints of the files in large output folders, by folder. */
+const recent = new RecentListings<Set<string>>();
 
 export function outputsOf(result: unknown): { readonly path: string; readonly bytes: number }[] {
   return listOf(fieldsOf(result)['outputs']).map((output) => {
@@ -53,6 +57,7 @@ export function fingerprintsAfter(
   wasOfAnother: boolean,
 ): Fingerprints {
   const paths = outputsOf(result).map(({ path }) => path);
+  for (const folder of new Set(paths.map(dirname))) for (const fingerprint of own) recent.get(folder)?.add(fingerprint);
   const left = earlier.results.length > 0 && hasPlaylist(paths) ? fingerprintsBeside(paths, earlier.results) : [];
   const results = [...new Set([...own, ...left])];
   const pendingBackups = new Set([...(earlier.inherited ?? []), ...(wasOfAnother ? left : [])]);
@@ -73,20 +78,26 @@ function hasPlaylist(paths: readonly string[]): boolean {
 }
 
 /**
- * Returns the `fingerprints` that match a file in the outputs' folders, other than the `outputs` themselves. Backups
- * are ignored, although they keep the fingerprint of their original.
+ * Returns the `fingerprints` that match a file in the outputs' folders. A recent listing may still have those of the
+ * files that the job has replaced, which a later job drops.
  */
 function fingerprintsBeside(outputs: readonly string[], fingerprints: readonly string[]): readonly string[] {
-  const own = new Set(outputs);
   try {
-    const folders = [...new Set(outputs.map(dirname))];
-    const paths = folders.flatMap((folder) => readdirSync(folder).map((name) => join(folder, name)));
-    const present = new Set(paths.filter((path) => !own.has(path) && !isBackup(path)).map(fileMark));
-    return fingerprints.filter((fingerprint) => present.has(fingerprint));
+    const listings = [...new Set(outputs.map(dirname))].map((folder) => recent.get(folder) ?? fingerprintsIn(folder));
+    return fingerprints.filter((fingerprint) => listings.some((present) => present.has(fingerprint)));
   } catch {
     // Keep all fingerprints, because one that matches no file is harmless, and the next job drops it.
     return fingerprints;
   }
+}
+
+/** Ignores backups, although they keep the fingerprint of their original. */
+function fingerprintsIn(folder: string): Set<string> {
+  const startedAt = performance.now();
+  const names = readdirSync(folder).filter((name) => !isBackup(name));
+  const present = new Set(names.flatMap((name) => fileMark(join(folder, name)) ?? []));
+  recent.offer(folder, present, { entries: names.length, ms: performance.now() - startedAt });
+  return present;
 }
 
 /** Returns undefined if a disk error prevents reading the result's metadata. No later job then replaces the result. */

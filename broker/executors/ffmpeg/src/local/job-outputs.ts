@@ -19,6 +19,7 @@ import { requireOutFolder } from './out-folder.js';
 import type { LocalJob, PreparedCommand } from './own-command.js';
 import { guardedOutputs, refuseReplacedInputs } from './refusals.js';
 import { findSegments, refuseTakenSegment } from './segments.js';
+import { SharedSegments } from './shared-segments.js';
 import { madeFiles } from './work-folder.js';
 
 /**
@@ -26,6 +27,8 @@ import { madeFiles } from './work-folder.js';
  * have only 4 MiB, and a long video saved as one image per frame would exceed that.
  */
 const MAX_LISTED_BYTES = 3_500_000;
+
+const sharedSegments = new SharedSegments();
 
 /**
  * Moves the files that ffmpeg wrote from the work folder to their final paths.
@@ -72,16 +75,19 @@ export async function deliver(job: LocalJob, command: PreparedCommand, report: J
     // Expect a full disk here too, because NFS can report one as late as the flush, and a new file name needs space.
     const ifFull = (error: NodeJS.ErrnoException): never => throwWriteError(error, targets[0] ?? run.sessionDir);
     await flushAll(finished).catch(ifFull);
-    const old = found === undefined ? [] : resultsOfOtherFiles(found, finished);
-    if (old.length > 0) notice('backup', keptResultsText(await keepBackups(old).catch(ifFull)));
     const whole = { ...report, notices };
-    if (finished.length > 0) {
-      writeWhole(jobFile(stateDir, jobId, 'report'), JSON.stringify(whole));
-      noteFinished(stateDir, jobId, finished);
-    }
-    const outputs = await giveNames(finished).catch(ifFull);
-    for (const [at, { to, instead }] of finished.entries())
-      if (outputs[at]?.path === instead) notice('name_taken', `${to} is taken; the output is ${instead}`);
+    const outputs = await sharedSegments.protect(found, finished, async (files) => {
+      const old = found === undefined ? [] : resultsOfOtherFiles(found, files);
+      if (old.length > 0) notice('backup', keptResultsText(await keepBackups(old).catch(ifFull)));
+      if (files.length > 0) {
+        writeWhole(jobFile(stateDir, jobId, 'report'), JSON.stringify(whole));
+        noteFinished(stateDir, jobId, files);
+      }
+      const named = await giveNames(files).catch(ifFull);
+      for (const [at, { to, instead }] of files.entries())
+        if (named[at]?.path === instead) notice('name_taken', `${to} is taken; the output is ${instead}`);
+      return named;
+    });
     return { ...whole, ...listed(outputs) };
   } finally {
     for (const { beside } of finished) await rm(beside, { force: true });

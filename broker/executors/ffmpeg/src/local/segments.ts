@@ -74,19 +74,24 @@ export function needsFreeName({ isSegment, replaces }: FinishedFile): boolean {
  */
 export async function refuseTakenSegment(file: FinishedFile): Promise<void> {
   if (!needsFreeName(file) || !pathExists(file.to) || (await playsAlike(file))) return;
-  // The advice must not suggest -y, which would overwrite another video's segments.
-  const advice =
-    "use a folder for each video, as in {out}/index.m3u8 or {out}/index.mpd, or remove this video's files from the " +
-    'output folder and touch the video to try it again; if two videos differ only in their extension, rename one instead';
   const problem = `${file.to} exists already with other content, which the new playlist would play`;
-  throw new TaskError('output_exists', `${problem}; ${advice}`);
+  throw segmentTaken(problem, "this video's files");
+}
+
+/** @param blocker what the user can remove to let the job succeed */
+export function segmentTaken(problem: string, blocker: string): TaskError {
+  // The advice must not suggest -y, which cannot replace another video's segments.
+  const advice =
+    `use a folder for each video, as in {out}/index.m3u8 or {out}/index.mpd, or remove ${blocker} from the ` +
+    'output folder and touch the video to try it again; if two videos differ only in their extension, rename one instead';
+  return new TaskError('output_exists', `${problem}; ${advice}`);
 }
 
 /**
  * Whether the existing file would play the same as the new one: the two are identical, or are MP4 headers that differ
  * only in metadata that no decoder needs. Clips from one camera give such headers with `-c copy`.
  */
-async function playsAlike({ beside, to, bytes }: FinishedFile): Promise<boolean> {
+export async function playsAlike({ beside, to, bytes }: FinishedFile): Promise<boolean> {
   if (await haveSameBytes(beside, to)) return true;
   const taken = await lstat(to);
   if (!taken.isFile() || Math.max(bytes, taken.size) > MAX_HEADER_BYTES) return false;
