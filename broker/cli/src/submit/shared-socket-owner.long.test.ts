@@ -277,9 +277,13 @@ test.runIf(canRun && requires('system-ffmpeg'))("another user cannot repeat the 
   expect(readFileSync(output, 'latin1')).toMatch(/^RIFF/);
 });
 
-test.runIf(canRun && requires('system-ffmpeg'))("another user cannot reuse a forgotten encode's id", async () => {
+test.runIf(canRun && requires('system-ffmpeg', 'mount')).each([
+  ['works', []],
+  ['fails', WITHOUT_PERL],
+])("another user cannot reuse a forgotten encode's id if the lookup of users %s", async (lookup, wrapper) => {
   const host = await startHost(
     () => '[broker]\nargs = ["--socket-mode", "0660", "--retain-jobs", "0"]\n[[executor]]\nname = "ffmpeg"\n',
+    [...wrapper, ...asUser(OWNER)],
   );
   const asOtherUser = (request) => host.ask(asUser(OTHER_USER), request);
   await host.cli('pause');
@@ -298,7 +302,7 @@ test.runIf(canRun && requires('system-ffmpeg'))("another user cannot reuse a for
   await host.cli('wait', id);
   expect(readFileSync(output, 'latin1').slice(0, 5)).toBe('newer');
   expect(reply).toMatchObject({ error: { code: 'invalid_enqueue', message: expect.stringContaining('owner') } });
-  expect(await host.ask(asUser(OWNER), request)).toMatchObject({ type: 'enqueued' });
+  if (lookup === 'works') expect(await host.ask(asUser(OWNER), request)).toMatchObject({ type: 'enqueued' });
 });
 
 test.runIf(canRun)("another user cannot replace, rename or run the owner's scheduled command", async () => {
