@@ -1,7 +1,6 @@
 /** Exports what only reelhost's own packages may use. The compatibility promise excludes this entry. */
 export { awakeClock } from './awake-clock.js';
 export type { DependencyView, EndedJobs } from './broker-messages.js';
-export { isOlderThan } from './broker-version.js';
 export { isName } from './enqueue-options.js';
 export { rawMemberOf } from './envelope.js';
 export * from './full-disk.js';

@@ -22,7 +22,7 @@ const MIN_WIDTH = 24;
 const MAX_PADDED_WIDTH = 100;
 const STOPPING = 'ended, but its work still holds its slot';
 /** The broker's states of a job that is queued and has no executor yet. */
-export const WAITING_STATES = ['available', 'retryable', 'scheduled'];
+const WAITING_STATES = ['available', 'retryable', 'scheduled'];
 
 /**
  * Formats the running jobs and a summary line, or returns no lines if the broker has not reported its jobs. Without a
