@@ -29,6 +29,7 @@ export function localFiles(names: LocalNames, onDiskError?: (error: Error) => vo
   };
   return {
     facts,
+    listsOnlyPlainFiles: true,
     head(path, maxBytes) {
       if (facts(path).kind !== 'file') return undefined;
       const buffer = Buffer.alloc(maxBytes + 1);

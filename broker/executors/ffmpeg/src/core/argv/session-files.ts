@@ -27,4 +27,6 @@ export interface SessionFiles {
   head(path: string, maxBytes: number): FileHead | undefined;
   /** Names in a directory, without `.` and `..`; empty when it cannot be read. */
   names(directory: string): string[];
+  /** True if `names` never gives a link or a special file, which saves the validator a check of each file in a folder. */
+  readonly listsOnlyPlainFiles?: boolean;
 }

@@ -277,6 +277,7 @@ export class SessionPaths {
   }
 
   #plainFolder(folder: string): Problem | undefined {
+    if (this.#files.listsOnlyPlainFiles === true) return undefined;
     for (const entry of this.#files.names(folder)) {
       const problem = linkProblem(this.#files.facts(folder === '' ? entry : `${folder}/${entry}`));
       if (problem !== undefined) {
