@@ -167,11 +167,11 @@ export class Engine {
   }
 
   /**
-   * Removes the work's files from the store. If a workspace run never got a session, the files of an earlier run are
-   * kept, so that the next run can still resume from them.
+   * Removes the work's files from the store. If a workspace run never got a session, or any run lacked
+   * `onRestart`, the files of an earlier run are kept, so that the next run can still resume from them.
    */
   async #clean(log: OpLog, places: Places, journal?: Journal): Promise<void> {
-    const keepsEarlier = journal !== undefined && !log.hasOpened;
+    const keepsEarlier = (journal !== undefined && !log.hasOpened) || log.isAmbiguous;
     // Ignore a failure to remove the log of ops, because the store's own expiry removes it later.
     if (!(keepsEarlier && log.isRestart)) await log.remove(this.#filesForCleanup).catch(() => undefined);
     if (!keepsEarlier) await journal?.remove(this.#filesForCleanup);

@@ -23,7 +23,7 @@ export class NotDeployed extends EngineError {
   readonly code = 'not_deployed';
 }
 
-/** The gateway does not accept the request, and repeating it would not help. */
+/** The gateway or this client does not accept the request, and repeating it would not help. */
 export class Refused extends EngineError {
   readonly code = 'refused';
   /** The gateway's own explanation, if it has refused a sender's token. */

@@ -15,8 +15,9 @@ export interface WorkOptions {
   /**
    * How this program resumes when it is restarted with the same `executionId`. With `repeat` it runs from its start,
    * and gets the earlier results of its calls while their input is the same, but no other file of the earlier run. With
-   * `continue` it skips what it has done and gets the earlier run's files, and every call that it makes runs. Default:
-   * guessed from its first call; see "Restarts" in docs/reference/engine-client.md.
+   * `continue` it skips what it has done and gets the earlier run's files, and every call that it makes runs. Without it,
+   * a program repeats, or throws `Refused` if its first call differs from the earlier run's. See
+   * "Restarts" in docs/reference/engine-client.md.
    */
   readonly onRestart?: 'repeat' | 'continue';
   /** Distinguishes pieces of work that share an `executionId`. Each has its own job and log of ops. Default `main`. */

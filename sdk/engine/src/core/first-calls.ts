@@ -1,7 +1,7 @@
 /**
  * Tracks the calls that a program may make first when it runs from its start. If a restarted program begins with one of
- * them, it is assumed to repeat its earlier run, and otherwise to continue it. The first call must decide this, because
- * it already needs either a remembered result (repeating) or one from the current files (continuing).
+ * them, it repeats its earlier run, and otherwise it needs `onRestart`. The first call must decide this, because it
+ * already needs either a remembered result (repeating) or one from the current files (continuing).
  */
 const SENDS_A_FILE = new Set(['stage', 'writeFile']);
 

@@ -8,13 +8,22 @@ import { type FirstCalls, NO_CALLS } from './first-calls.js';
  * How this run relates to the earlier run of the same work.
  * - `unlogged`: the work has no `executionId`, so no later run can resume it. This mode never changes.
  * - `undecided`: the run has no job yet, and has not read the log.
+ * - `ambiguous`: the run may or may not need the earlier run's files, so it must use no job. This mode never changes.
  * - `fresh`: every op runs, and is logged first.
  * - `repeating`: every step so far has matched a step of the earlier run, and has returned that step's result.
  * - `overtaking`: the run has sent an op beyond the earlier run's last one. It becomes `fresh` once a step finishes.
  * - `continuing`: the program needs the earlier run's files, but is not in that run's session. Ops run unlogged.
  * - `inSession`: like `continuing`, but the run has taken over that session. This mode never changes.
  */
-export type Mode = 'unlogged' | 'undecided' | 'fresh' | 'repeating' | 'overtaking' | 'continuing' | 'inSession';
+export type Mode =
+  | 'unlogged'
+  | 'undecided'
+  | 'ambiguous'
+  | 'fresh'
+  | 'repeating'
+  | 'overtaking'
+  | 'continuing'
+  | 'inSession';
 
 /** A finished step. `answer` has the runner's `ok`, and `result` or `error`. */
 export interface Outcome {

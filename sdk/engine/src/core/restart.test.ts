@@ -5,7 +5,8 @@ import { decide, MAX_INHERITED_BYTES, MAX_LOGGED_OPS } from './restart.js';
 import { continues, initialState, restorationOf } from './restart-state.js';
 
 const NEXT_MODES = {
-  undecided: ['fresh', 'repeating', 'continuing', 'inSession'],
+  undecided: ['ambiguous', 'fresh', 'repeating', 'continuing', 'inSession'],
+  ambiguous: [],
   fresh: ['repeating'],
   repeating: ['overtaking'],
   overtaking: ['fresh'],
@@ -48,6 +49,10 @@ function run(world, { calls, onRestart, lifetime = Infinity, losesAt = -1, reque
       world.jobs += 1;
       world.job ??= { id: `job-${world.jobs}`, ran: [] };
       const answer = tell({ type: 'jobOrdered', jobId: world.job.id, isNew, earlier: world.log });
+      if (state.mode === 'ambiguous') {
+        if (isNew) world.job = undefined;
+        throw new Killed();
+      }
       if (answer?.type === 'startOver') world.job = undefined;
       else session = { own: [], isRestored: false };
     }
@@ -110,10 +115,12 @@ test('a run gets remembered results or the files of an earlier run, never both',
     fc.property(fc.boolean(), fc.array(anyRun, { minLength: 2, maxLength: 6 }), (hasJournal, runs) => {
       const world = newWorld(hasJournal);
       for (const each of runs) {
+        const { log } = world;
         const { state, answers } = run(world, each);
+        if (state.mode === 'ambiguous') expect([each.onRestart, world.log, answers]).toEqual([undefined, log, []]);
         const { earlierFiles } = restorationOf(state);
         if (each.onRestart === 'continue' || continues(state)) expect(answers).not.toContain('remembered');
-        if (each.onRestart === 'repeat') expect(['settled', 'unwanted']).toContain(earlierFiles);
+        if (each.onRestart !== 'continue') expect(['settled', 'unwanted']).toContain(earlierFiles);
         // The remembered results are those of the first calls.
         expect(answers.join()).not.toContain('ran,remembered');
       }
@@ -135,7 +142,7 @@ test('an unchanged program runs each op once, however often it is killed', () =>
 
 test.each([
   [undefined, 'w1', 'overtaking'],
-  [undefined, 'y1', 'inSession'],
+  [undefined, 'y1', 'ambiguous'],
   ['repeat', 'y1', 'fresh'],
   ['continue', 'w1', 'inSession'],
 ])('with onRestart %s, a restart that begins with %s and adds a call is %s', (onRestart, first, mode) => {

@@ -8,6 +8,7 @@
  * those files, and all its ops really run.
  *
  *     undecided ─┬─▶ fresh ──▶ repeating ──▶ overtaking ──▶ fresh
+ *                ├─▶ ambiguous
  *                └─▶ continuing ─┬─▶ inSession
  *                                └─▶ fresh (video work in a new session)
  */
@@ -75,9 +76,6 @@ export interface Decision {
 export const MAX_LOGGED_OPS = 10_000;
 export const MAX_INHERITED_BYTES = 1024 ** 2;
 const START_OVER: Answer = { type: 'startOver' };
-const GUESSED =
-  'the work begins with another call than its earlier run, so it continues that run. ' +
-  "Set onRestart to 'continue' if it needs that run's files, or to 'repeat' if it must not see them";
 
 export function decide(state: RestartState, input: RestartInput): Decision {
   switch (input.type) {
@@ -113,18 +111,21 @@ export function decide(state: RestartState, input: RestartInput): Decision {
   }
 }
 
-/** Decides whether the run repeats or continues the earlier one, from `onRestart` or else from its first call. */
+/**
+ * Decides whether the run repeats or continues the earlier one. Without `onRestart`, another first call may come from a
+ * changed program or from one that skips its finished calls. Only if no earlier file is left does that make no difference.
+ */
 function firstJob(before: RestartState, jobId: string, isNew: boolean, earlier: RunLog | undefined): Decision {
   const { onRestart, hasJournal } = before.work;
-  const isGuess = onRestart === undefined && earlier !== undefined && !earlier.firstCalls.includes(before.calls.first);
+  const differs = onRestart === undefined && earlier !== undefined && !earlier.firstCalls.includes(before.calls.first);
+  if (differs && (hasJournal || !isNew)) return { state: { ...before, earlier, mode: 'ambiguous' } };
   const state: RestartState =
-    isGuess || onRestart === 'continue'
+    differs || onRestart === 'continue'
       ? { ...before, earlier, mode: 'continuing', keptCalls: earlier?.firstCalls ?? [] }
       : { ...before, earlier, mode: 'fresh' };
   const decision = isNew ? newJob(state, jobId) : earlierJob(state, jobId);
-  const guessed = isGuess && (hasJournal || !isNew) ? [GUESSED] : [];
   const ended = isNew && earlier !== undefined ? freshStart(decision.state, 'its session has ended') : [];
-  return { ...decision, warnings: [...guessed, ...ended] };
+  return { ...decision, warnings: ended };
 }
 
 function earlierJob(state: RestartState, jobId: string): Decision {

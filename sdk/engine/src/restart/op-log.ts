@@ -15,7 +15,7 @@ import {
   restorationOf,
   type Work,
 } from '../core/restart-state.js';
-import { Cancelled, GatewayAway } from '../errors.js';
+import { Cancelled, GatewayAway, Refused } from '../errors.js';
 import type { FileStore } from '../files/file-store.js';
 import { hashOf } from './hash.js';
 import { isRefusal, type LogStore } from './log-store.js';
@@ -66,6 +66,20 @@ export class OpLog {
     return this.#state.earlier !== undefined;
   }
 
+  /** Whether the program must set `onRestart`. All that the earlier run has left must then stay for the next run. */
+  get isAmbiguous(): boolean {
+    return this.#state.mode === 'ambiguous';
+  }
+
+  /** @throws Refused if {@link isAmbiguous} */
+  throwIfAmbiguous(): void {
+    if (!this.isAmbiguous) return;
+    throw new Refused(
+      'the work begins with another call than the interrupted run with its executionId. ' +
+        "Set onRestart to 'continue' if it needs that run's files, or to 'repeat' if it must not see them",
+    );
+  }
+
   /** Whether this run has had a session. */
   get hasOpened(): boolean {
     return this.#state.hasOpened;
@@ -73,7 +87,7 @@ export class OpLog {
 
   /**
    * Records a call of the program, even before the work has a job. A restarted program's first call is compared with
-   * the recorded ones, to guess whether it repeats the earlier run or continues it.
+   * the recorded ones, to see whether it repeats the earlier run.
    */
   called(op: string, path: string | undefined): void {
     this.#apply({ type: 'called', op, name: hashOf([op, path]) });
@@ -82,11 +96,13 @@ export class OpLog {
   /**
    * Starts the log of a new job, or takes over the log of a job that an earlier run ordered.
    * @returns false if this run must not use that earlier job
+   * @throws Refused if {@link isAmbiguous}
    */
   async claim(jobId: string, isNew: boolean): Promise<boolean> {
     const { mode, work } = this.#state;
     const earlier = mode === 'undecided' ? await this.resumable?.store.read(isNew, work.hasJournal) : undefined;
     const answer = await this.#applyAndWrite({ type: 'jobOrdered', jobId, isNew, earlier });
+    this.throwIfAmbiguous();
     if (answer?.type === 'resume') this.resumable?.store.adopt();
     return answer?.type !== 'startOver';
   }

@@ -288,7 +288,13 @@ export class Placement {
       if (job === undefined) continue;
       const { id, isNew } = job;
       this.#job = { id, release: keepalive.hold(id, abandonAfterSec) };
-      if (await this.#log.claim(id, isNew)) return id;
+      try {
+        if (await this.#log.claim(id, isNew)) return id;
+      } catch (error) {
+        // Leave the earlier run's job open, so that a run with `onRestart` finds it.
+        if (this.#log.isAmbiguous && !isNew) this.forget();
+        throw error;
+      }
       await this.startOver(
         'the earlier job of this execution has other options or no whole log, was closing, or has continued a run',
         retryOptions,

@@ -109,6 +109,8 @@ export abstract class Session {
   /** Closes the session cleanly. Its files on the runner are removed. */
   async close(): Promise<void> {
     await this.#last;
+    // Work that has caught this error from all its calls has done nothing, and must not succeed.
+    this.log.throwIfAmbiguous();
     const { open } = this.placement;
     // Cancel the session if it has ops that this run has not reached, because `close` would wait for an op that only
     // the earlier run sent.
@@ -199,6 +201,7 @@ export abstract class Session {
     try {
       for (;;) {
         throwIfCancelled(signal);
+        this.log.throwIfAmbiguous();
         // After the work has failed, a concurrent step must not order a new job, because nobody would end that job.
         if (this.#hasFailed) throw new Cancelled('the work has ended');
         try {
