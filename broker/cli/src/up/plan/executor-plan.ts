@@ -215,7 +215,9 @@ function executorBlocks({ executor, bencher }: UpConfig): readonly ExecutorConfi
 function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan {
   const { config } = host;
   const { uses, exclusive, ignore_pause, max_silence_sec, command } = block;
-  const base = planProcess(block, brokerName(name), host);
+  // Without this variable, Python buffers its output when that is not a terminal. A task does not get it, because an
+  // unbuffered Python can lose output when a pause suspends it.
+  const base = planProcess({ ...block, env: { PYTHONUNBUFFERED: '1', ...block.env } }, brokerName(name), host);
   const rules = {
     ...base.rules,
     // `auto` makes the executor's socket private if the broker cannot look up who has connected. Only executors with a
@@ -364,8 +366,6 @@ function planProcess(
     rules: { socket },
     env: {
       ...Object.fromEntries(Object.entries(defined(env)).filter(([name]) => keep(name))),
-      // Without this variable, Python buffers its output when that is not a terminal.
-      PYTHONUNBUFFERED: '1',
       REELHOST_LOG_FORMAT: 'json',
       REELHOST_STOP_GRACE_MS: String(block.stop_sec * 1_000),
       ...block.env,

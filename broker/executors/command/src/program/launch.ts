@@ -9,6 +9,7 @@ import { runScript } from '@reelhost/daemon/platform/fixed-script';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { copyFolderOf } from '../files/copy-folder.js';
 import { type JobFiles, jobPaths, NO_FILES } from '../files/job-files.js';
+import { withPythonLines } from '../python-lines.js';
 import { fillArguments, fillPaths, type Negatives, PathList, parseValues, type Values } from './arguments.js';
 import { type JobOrder, orderedVariables, orderOf } from './job-order.js';
 import { dependencyInput, jobEnvironment, jobValues } from './job-values.js';
@@ -84,10 +85,13 @@ export async function launchOf(task: CommandTemplate, env: Launch['env'], job: T
     logical !== cwd &&
     isAbsolute(logical) &&
     (await runScript('[ "$1" -ef "$2" ]', [logical, cwd], job.signal)).exitCode === 0;
-  const ofJob = { REELHOST_JOB_ID: job.jobId, REELHOST_JOB_STATE_DIR: stateDirOf(job.terms) ?? '' };
+  const stateDir = stateDirOf(job.terms);
+  const ofJob = { REELHOST_JOB_ID: job.jobId, REELHOST_JOB_STATE_DIR: stateDir ?? '' };
+  // A queued command keeps its submitter's variables, and a sandbox hides the state directory.
+  const isPlainTask = order?.command === undefined && task.sandbox === undefined;
   return {
     ...start,
-    env: { ...variables, PWD: isSame ? logical : cwd, ...ofJob },
+    env: { ...(isPlainTask ? withPythonLines(variables, stateDir) : variables), PWD: isSame ? logical : cwd, ...ofJob },
     stdin: order?.stdin ?? (task.stdin && dependencyInput(task.stdin, job)),
   };
 }

@@ -17,6 +17,7 @@ import { originalsOf } from '../files/job-files.js';
 import { isFromWatch } from '../files/job-origin.js';
 import { type RunFiles, shortList } from '../files/output-rule.js';
 import type { Launch } from '../program/launch.js';
+import { sandboxPythonLines } from '../python-lines.js';
 import { showCompanions } from './database-companions.js';
 import { DroppedFiles } from './dropped-files.js';
 import { hiddenPathsIn } from './hidden-paths.js';
@@ -60,7 +61,8 @@ interface Parts {
   readonly env: Readonly<Record<string, string>>;
   readonly mechanism: Mechanism;
   readonly common: TaskView;
-  readonly account: readonly AccountFile[];
+  /** The read-only files whose content comes from this process. */
+  readonly supplied: readonly AccountFile[];
   readonly view: JobView;
   readonly inputs: ShownInputs;
   readonly outputs: JobOutputs | undefined;
@@ -84,7 +86,7 @@ export class JobSandbox {
     const { task, limits, launch, job, host, run } = request;
     const { cwd, files } = launch;
     const { out } = files;
-    const env = sandboxVariables(launch.env, task.sandbox.variables);
+    const { env, files: python } = sandboxPythonLines(sandboxVariables(launch.env, task.sandbox.variables));
     const mechanism = await findMechanism(host.env, limits.tasks * KERNEL_PROCESS_FACTOR + SPARE_PROCESSES, job.signal);
     const inMemory = (path: string): string[] => memoryFolder(path, limits.memoryBytes, mechanism.options);
     const canOverlay = async (folder: string): Promise<boolean> =>
@@ -96,6 +98,7 @@ export class JobSandbox {
     const [common, account] = await Promise.all([taskView(task, env, inMemory, touch), accountFiles()]).catch(
       (error: unknown) => Promise.reject(fileError(error, launch)),
     );
+    const supplied = [...account, ...python];
     const view = new JobView(common.layout);
     let outputs: JobOutputs | undefined;
     try {
@@ -118,7 +121,7 @@ export class JobSandbox {
       if (workingDir === undefined) return await release({ view, outputs });
       const fontBytes = await makeFontsWritable(view, common.fonts, inMemory, limits.memoryBytes);
       const dropped = new DroppedFiles(view.layout, inputs, workingDir, (await routeOf(env['HOME'] ?? '/'))?.real);
-      return new JobSandbox(request, { env, mechanism, common, account, view, inputs, outputs, dropped, fontBytes });
+      return new JobSandbox(request, { env, mechanism, common, supplied, view, inputs, outputs, dropped, fontBytes });
     } catch (error) {
       await release({ view, outputs });
       throw fileError(error, launch);
@@ -133,14 +136,14 @@ export class JobSandbox {
     onBuilt: (pid: number) => void,
   ): Pick<ChildRequest, 'program' | 'argv' | 'cwd' | 'env' | 'inputs' | 'sandbox'> {
     const { launch, job } = this.request;
-    const { env, mechanism, account, view } = this.parts;
+    const { env, mechanism, supplied, view } = this.parts;
     const { bwrap, options } = mechanism;
     // Keep the variables out of bubblewrap's own environment, where one such as LD_PRELOAD would act outside the
     // sandbox.
     const variables = Object.entries(env).flatMap(([name, value]) => ['--setenv', name, value]);
     if (variables.some((word) => word.includes('\0'))) throw new TaskError('invalid_args', 'a variable contains NUL');
     const nextFd = SANDBOX_FDS.files + view.handles.length;
-    const names = account.flatMap(({ path }, at) => ['--ro-bind-data', String(nextFd + at), path]);
+    const names = supplied.flatMap(({ path }, at) => ['--ro-bind-data', String(nextFd + at), path]);
     const words = [...INFO_WORDS, ...view.layout.words(), ...names, ...variables, '--chdir', launch.cwd];
     const mayStart = (pid: number): boolean => {
       onBuilt(pid);
@@ -151,7 +154,7 @@ export class JobSandbox {
       cwd: '/',
       env: {},
       sandbox: {
-        files: [...view.handles.map(({ fd }) => fd), ...account.map(({ bytes }) => bytes)],
+        files: [...view.handles.map(({ fd }) => fd), ...supplied.map(({ bytes }) => bytes)],
         attend: (info, channel, tree) => this.#start.attend(info, channel, tree, mayStart),
       },
     };

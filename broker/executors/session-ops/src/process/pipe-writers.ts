@@ -1,6 +1,6 @@
 /**
  * Suspends a process tree without losing data in a pipe between its processes. SIGSTOP interrupts a blocked write, and
- * Python then drops the unwritten rest if PYTHONUNBUFFERED is set, as it is for every task. This file calls such a
+ * Python then drops the unwritten rest if PYTHONUNBUFFERED is set, as a job's owner may do. This file calls such a
  * Python process a writer if another process of the tree reads its output, and avoids sending it SIGSTOP.
  *
  * All other processes are stopped first. Each writer then blocks on its full pipe, or is stopped after BLOCK_WITHIN_MS,

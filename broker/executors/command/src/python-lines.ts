@@ -1,0 +1,52 @@
+/**
+ * Makes a task's Python print line by line, by appending the folder of our `sitecustomize.py` to its `PYTHONPATH`.
+ * Programs get a copy of that file, because the installed one is missing or partial while npm installs another release.
+ * This module must stay directly in `src/`, so that its path to the file is the same in the bundle.
+ */
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
+import { keepSource } from '@reelhost/session-ops/kept-code';
+
+type Variables = Readonly<Record<string, string>>;
+
+const NAME = 'sitecustomize.py';
+const SANDBOX_FOLDER = '/.reelhost-python';
+const source = keepSource(() => readFileSync(new URL(`../python/${NAME}`, import.meta.url)));
+
+/** Returns the variables of a job without a sandbox, and stores the file in the state directory. Never throws. */
+export function withPythonLines(env: Variables, stateDir: string | undefined): Variables {
+  // A folder with a colon in its path cannot be named in PYTHONPATH.
+  if (isChosen(env) || stateDir === undefined || stateDir.includes(':')) return env;
+  const folder = join(stateDir, 'python');
+  const file = join(folder, NAME);
+  try {
+    if (!existsSync(file) || readFileSync(file, 'utf8') !== source()) {
+      makePrivateFolder(folder);
+      writeWhole(file, source());
+    }
+  } catch {
+    // A full disk must not fail the job, whose output then only appears later.
+    return env;
+  }
+  return appended(env, folder);
+}
+
+/** Returns the variables of a job in a sandbox, and the files that the sandbox must show for them. */
+export function sandboxPythonLines(env: Variables): { env: Variables; files: { path: string; bytes: Uint8Array }[] } {
+  if (isChosen(env)) return { env, files: [] };
+  const file = { path: join(SANDBOX_FOLDER, NAME), bytes: Buffer.from(source()) };
+  return { env: appended(env, SANDBOX_FOLDER), files: [file] };
+}
+
+/** Whether the task has chosen how Python buffers. An empty value chooses Python's default. */
+function isChosen(env: Variables): boolean {
+  return env['PYTHONUNBUFFERED'] !== undefined;
+}
+
+function appended(env: Variables, folder: string): Variables {
+  const path = env['PYTHONPATH'];
+  // Add no empty entry, which Python would take for the working directory.
+  return { ...env, PYTHONPATH: path ? `${path}:${folder}` : folder };
+}
