@@ -36,8 +36,13 @@ export function withPythonLines(env: Variables, stateDir: string | undefined): V
 /** Returns the variables of a job in a sandbox, and the files that the sandbox must show for them. */
 export function sandboxPythonLines(env: Variables): { env: Variables; files: { path: string; bytes: Uint8Array }[] } {
   if (isChosen(env)) return { env, files: [] };
-  const file = { path: join(SANDBOX_FOLDER, NAME), bytes: Buffer.from(source()) };
-  return { env: appended(env, SANDBOX_FOLDER), files: [file] };
+  try {
+    const file = { path: join(SANDBOX_FOLDER, NAME), bytes: Buffer.from(source()) };
+    return { env: appended(env, SANDBOX_FOLDER), files: [file] };
+  } catch {
+    // The file was missing when this process started, as during an installation.
+    return { env, files: [] };
+  }
 }
 
 /** Whether the task has chosen how Python buffers. An empty value chooses Python's default. */
