@@ -49,6 +49,15 @@ it('work for a remote gateway requires a sandbox, unless the environment decides
   expect(modeFor(text(false), { REELHOST_SANDBOX: 'auto' })).toBe('auto');
 });
 
+it("an executor's Python is unbuffered unless its env says otherwise, and a task's is not", () => {
+  const text = `[[executor]]\nname = "a"\ncommand = ["a"]
+[[executor]]\nname = "b"\ncommand = ["b"]\nenv = { PYTHONUNBUFFERED = "" }
+[[task]]\nname = "c"\ncommand = ["c"]`;
+  const parts = planParts(checkConfig(text, places), 'info', { PYTHONUNBUFFERED: 'of the host' });
+  const valueIn = (part) => parts.find(({ name }) => name === part).env['PYTHONUNBUFFERED'];
+  expect(['executor a', 'executor b', 'task c'].map(valueIn)).toEqual(['1', '', undefined]);
+});
+
 it('an executor is killed 5 s after the grace of its jobs', () => {
   const own = '[[executor]]\nname = "mine"\ncommand = ["/opt/mine"]\n';
   const limitFor = (text: string) => planParts(checkConfig(text, places), 'info', {}).at(-1)?.stopWithinMs;
