@@ -34,7 +34,7 @@ import { countNeededJobs } from './sharing/nested-waits.js';
 import { listedExecutors, runtimesText } from './sharing/registry.js';
 import { type Core, type RequestOf, refuse, reply } from './state.js';
 import { endlessWait } from './steps/deadlock.js';
-import { executionsWithin } from './steps/step-records.js';
+import { isStillStopping } from './steps/step-records.js';
 import { stepMembers } from './steps/step-view.js';
 
 /** A UTF-16 unit has at most this many bytes in UTF-8. */
@@ -196,7 +196,7 @@ function inspectJob(core: Core, peer: Peer, request: Inspect): void {
   if (job === null) return;
   const view = jobText(core, peer, job, true);
   const error = job.error === null ? 'null' : errorText(errorFor(peer, job.error));
-  const stopping = (isFinal(job.state) && executionsWithin(core, job).length > 0) || undefined;
+  const stopping = (isFinal(job.state) && isStillStopping(core, job)) || undefined;
   const tries = jobMembers({ interruptions: job.interruptions, timeout_ms: job.definition.timeoutMs, stopping });
   const sharing = sharingOf(core, job, endlessWait(core, peer, job));
   const more = runFields(job) + sessionOf(core, job) + sharing + tries + rawJobMember('error', error);

@@ -6,7 +6,7 @@ import { jobsWithChunks, removeChunks } from '@reelhost/daemon/contracts/kept-ch
 import { LOCAL_RUN_TASK, sweepWorkFolders } from '@reelhost/daemon/contracts/local-run';
 import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
-import { withBroker } from '../client/connect/broker-access.js';
+import { type AskedHost, withBroker } from '../client/connect/broker-access.js';
 import { inspect } from '../client/connect/connection.js';
 import { clearFleetOf } from '../client/jobs/cancelled-encode.js';
 import {
@@ -37,6 +37,7 @@ import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { print, printJson, printNotice } from '../terminal/terminal.js';
+import { CancelWait } from './cancel-wait.js';
 import { findJobsOrHeld, type HandBack, handBack } from './hand-back.js';
 
 const REJECTS = 'This host rejects it for 2 minutes. To keep all gateway jobs away: reelhost pause';
@@ -63,15 +64,16 @@ export async function cancel(ids: readonly string[], options: CancelOptions): Pr
 async function cancelNamed(ids: readonly string[], options: CancelOptions): Promise<number> {
   const startedAt = Date.now();
   let jobs: JobEntry[] | undefined;
-  const { ends, dependents } = await withBroker(options, async (client, { stateDir }) => {
+  const waits = new CancelWait();
+  const { ends, dependents } = await withBroker(options, async (client, host) => {
     // Look the jobs up only once, because this callback is repeated if the broker restarts. A second lookup would
     // report the jobs that the first call has cancelled as already ended.
-    jobs ??= await findJobsOrHeld(client, ids, stateDir);
+    jobs ??= await findJobsOrHeld(client, ids, host.stateDir);
     // Cancel waiting jobs before running ones, or they could start in a freed slot. Cancel newer jobs before older
     // ones, or a dependent job would fail with its dependency instead of being cancelled.
     const rank = ({ state }: JobEntry): number => Number(state !== 'waiting');
     const order = jobs.toSorted((a, b) => rank(a) - rank(b) || newestFirst(a, b));
-    const begun = new Map(order.map((job) => [job, cancelJob(client, job, stateDir)]));
+    const begun = new Map(order.map((job) => [job, cancelJob(client, job, host, waits)]));
     const ends = await Promise.all(jobs.flatMap((job) => begun.get(job) ?? []));
     return { ends, dependents: await finish(client, startedAt) };
   });
@@ -94,12 +96,13 @@ async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise
   const startedAt = Date.now();
   const { states = UNFINISHED } = filter;
   const ends = new Map<string, { readonly state: JobState } & Cancelled>();
-  const { foreign, dependents } = await withBroker(options, async (client, { stateDir, runs }) => {
+  const waits = new CancelWait();
+  const { foreign, dependents } = await withBroker(options, async (client, host) => {
     const cancelState = async (state: JobState, until: number): Promise<number> => {
-      const { jobs, foreign } = await selectJobs(client, { ...filter, states: [state] }, runs);
+      const { jobs, foreign } = await selectJobs(client, { ...filter, states: [state] }, host.runs);
       const earlier = jobs.filter(({ createdAt }) => Date.parse(createdAt) <= until);
       await inBatches(earlier, async (job) => {
-        const end = await cancelJob(client, job, stateDir, job.state === 'waiting');
+        const end = await cancelJob(client, job, host, waits, job.state === 'waiting');
         if ('id' in end) ends.set(job.id, { ...end, state });
       });
       return foreign;
@@ -164,9 +167,11 @@ function printDependentsNotice(dependents: number): void {
 async function cancelJob(
   client: BrokerClient,
   job: JobEntry,
-  stateDir: string,
+  host: AskedHost,
+  waits: CancelWait,
   ifWaiting = false,
 ): Promise<Cancellation> {
+  const { stateDir } = host;
   const refused = (why: string): Cancellation => ({ refusal: `${shortId(job)} cannot be cancelled: ${why}` });
   if (job.endedAt !== null && job.from === 'local' && (await removeKeptChunks(client, job, stateDir))) {
     return { id: job.id, stopped: true, text: `the kept chunks of ${shortId(job)} are removed` };
@@ -185,8 +190,12 @@ async function cancelJob(
   }
   try {
     const cancelOptions = ifWaiting ? { ifWaiting } : { waitMs: CANCEL_WITHIN_MS };
-    const replies = await Promise.all(live.map((op) => client.cancel(op.id, cancelOptions)));
-    const stopped = replies.every((reply) => reply.stopped !== false);
+    const replying = Promise.all(live.map((op) => client.cancel(op.id, cancelOptions)));
+    const confirmed = replying.then((all) => all.every((reply) => reply.stopped !== false));
+    const stopped = await (ifWaiting || job.from !== 'local'
+      ? confirmed
+      : waits.hasStopped(client, host, job, confirmed));
+    const replies = await replying;
     // A reply shows another state than `cancelled` if the cancel was repeated after a lost reply, and the job was
     // retried in between. Keep the job's files then, because they belong to the new run.
     if (replies.some((reply) => reply.job !== undefined && reply.job.state !== 'cancelled'))

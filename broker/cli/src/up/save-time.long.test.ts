@@ -55,7 +55,7 @@ async function killedAfter(owner: Owner, id: string) {
   return Number(/still running (\d+) s after SIGTERM/.exec(await outputOf(owner, id))?.[1]);
 }
 
-describe.concurrent.runIf(requires('linux', 'python'))('after SIGTERM', () => {
+describe.runIf(requires('linux', 'python')).concurrent('after SIGTERM', () => {
   test.for(['is the trainer', 'dies of the signal'])(
     'a cancelled command that %s saves, and keeps its resource until then',
     async (launcher, { owner }) => {

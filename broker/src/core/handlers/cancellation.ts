@@ -9,7 +9,7 @@ import type { Execution } from '../model/execution.js';
 import { isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { after, type Core, type RequestOf, refuse, reply } from '../state.js';
-import { executionsWithin } from '../steps/step-records.js';
+import { executionsWithin, isStillStopping } from '../steps/step-records.js';
 import { noteCancel, noteUndelivered } from '../steps/unfinished-steps.js';
 
 /**
@@ -43,7 +43,7 @@ export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>):
     if (peer.withinJob === job.step?.parent) abortSteps(core, [job], stepInterruption('its parent has stopped it'));
     else abort(core, job);
   }
-  const answer = (): void => confirm(core, peer, requestId, job, isStopped && running.size === 0);
+  const answer = (): void => confirm(core, peer, requestId, job, isStopped && !isStillStopping(core, job));
   const running = new Set(executions.filter(({ executionId }) => core.executions.has(executionId)));
   if (running.size === 0 || waitMs === 0) return answer();
   const onEnd = (execution: Execution, stopped: boolean): void => {

@@ -151,6 +151,17 @@ export function awaitEnd(core: Core, hold: Hold, disconnectedSince = core.now.mo
   poll();
 }
 
+/**
+ * Whether the work of a hold or of its steps may still run. It checks the processes now, because a temporary broker has
+ * no timers, and so never polls its holds.
+ */
+export function mayStillRun(core: Core, hold: Hold): boolean {
+  if (!hold.awaitsSteps && !hasStopped(core, hold)) return true;
+  return [...core.holds.values()].some(
+    (step) => step.run.terms.parent === hold.run.executionId && mayStillRun(core, step),
+  );
+}
+
 function hasStopped(core: Core, hold: Hold): boolean {
   const { pid, terms } = hold.run;
   const { mark, identity, outlives } = terms;

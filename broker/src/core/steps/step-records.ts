@@ -1,6 +1,7 @@
 /** Records and finds the steps of a job, in the current commit batch or in the journal. */
 
 import { wholeOfQueue } from '@reelhost/protocol';
+import { mayStillRun } from '../jobs/holds.js';
 import type { Execution } from '../model/execution.js';
 import type { Job } from '../model/job.js';
 import { newLedger, putRecord, type StepLedger } from '../model/step-ledger.js';
@@ -77,4 +78,15 @@ export function belongsTo(job: Job, whole: Job): boolean {
 /** The executions of a job and its steps, also those that are still stopping. */
 export function executionsWithin(core: Core, whole: Job): Execution[] {
   return [...core.executions.values()].filter(({ job }) => belongsTo(job, whole));
+}
+
+/**
+ * Whether the work of an ended job or of its steps may still run. If the executor has disconnected or the broker has
+ * restarted, only the job's hold is left to show that.
+ */
+export function isStillStopping(core: Core, job: Job): boolean {
+  return (
+    executionsWithin(core, job).length > 0 ||
+    [...core.holds.values()].some((hold) => hold.jobId === job.id && mayStillRun(core, hold))
+  );
 }

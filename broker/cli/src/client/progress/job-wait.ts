@@ -2,7 +2,7 @@
 import type { BrokerClient, JobHandle, ProgressReport } from '@reelhost/sdk';
 import type { ProgressLine } from '../../terminal/progress-line.js';
 import { EndlessWait } from './endless-wait.js';
-import { CANCEL_WITHIN_MS, followProgress } from './job-progress.js';
+import { CANCEL_WITHIN_MS, followProgress, untilStopped } from './job-progress.js';
 import { showWaits } from './wait-notes.js';
 
 const MAX_TIMER_MS = 2 ** 31 - 1;
@@ -39,11 +39,17 @@ export async function awaitJobs(client: BrokerClient, wait: JobWait): Promise<vo
   try {
     await untilEnd(Promise.race([ended, endless?.found ?? ended]), interrupt, wait.timeoutMs);
     if (wait.cancels === true && (interrupt.aborted || endless?.error !== undefined)) {
+      const begunAt = Date.now();
+      // The jobs whose programs outlast the broker's wait, which is shorter than ours so that its replies come in time.
+      const saving: string[] = [];
       // Cancel in reverse order, so that a later job that still waits cannot start in the slot that an earlier one
       // frees.
-      const replies = [...unfinished].reverse().map((job) => job.cancel({ waitMs: CANCEL_WITHIN_MS }));
+      const replies = [...unfinished].reverse().map(async (job) => {
+        if ((await job.cancel({ waitMs: CANCEL_WITHIN_MS / 2 })).stopped === false) saving.push(job.jobId);
+      });
       const stopped = Promise.allSettled([...replies, ended]);
       if (client.isConnected) await untilEnd(stopped, undefined, CANCEL_WITHIN_MS);
+      for (const id of saving) if (client.isConnected) await untilStopped(client, id, undefined, begunAt);
     }
     if (endless?.error !== undefined) throw endless.error;
   } finally {
