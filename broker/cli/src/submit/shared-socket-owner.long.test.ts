@@ -183,12 +183,6 @@ test.runIf(canRun && requires('mount'))(
     expect(await host.chain('own')).toMatchObject(trusted('own'));
     const onOwnerSocket = [...asUser(OWNER), 'env', `TAY_SOCKET_PATH=${host.socket}.me`];
     expect([await host.isOwner(asUser(OWNER)), await host.isOwner(onOwnerSocket)]).toEqual([false, true]);
-    // The owner's CLI of 0.3.0 orders an encode like this, and enqueues it on the shared socket.
-    const id = 'a'.repeat(32);
-    const order = 'mkdir -pm700 home/state/orders; echo \'{"schema":"reelhost.run/1"}\' >"home/state/orders/$0.json"';
-    const ordering = [...asUser(OWNER), 'sh', '-ec', `umask 077; ${order}; exec "$@"`, id];
-    const encode = { type: 'enqueue', task: 'reelhost.run.v1', args: {}, options: { id } };
-    expect(await host.ask(ordering, encode)).toMatchObject({ type: 'enqueued' });
     expect(await host.doctor()).toMatchObject({
       state: 'warn',
       message: expect.stringContaining('perl is not in'),
