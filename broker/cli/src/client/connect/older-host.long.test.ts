@@ -1,8 +1,9 @@
 /** After an upgrade, the new command meets the old host until that restarts. A proxy makes the host report a version. */
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer, connect as dial } from 'node:net';
 import { join } from 'node:path';
+import { requires, Tmux } from '@reelhost/fixtures/harness';
 import { expect, onTestFinished, vi } from 'vitest';
 import { eventually, test } from '../../../tests/owner.js';
 import { PREVIOUS_RELEASE, version } from '../../version.js';
@@ -65,6 +66,28 @@ test('a host of 0.14.0 is refused by each way of reaching it, and status and doc
   );
   expect((await host.run('doctor')).out).toContain('the running host is version 0.14.0');
 }, 180_000);
+
+test('leave refuses a host of 0.14.0, and keeps the configuration', async ({ owner }) => {
+  await owner.up(CONFIG);
+  const host = await hostOf(owner, '0.14.0');
+  const paired = `${CONFIG}[bridge]\ngateway = "wss://127.0.0.1:1"\ndevice_id = "d"\ndevice_key = "d.pem"\n`;
+  owner.configure(paired);
+  const { code, err } = await owner.spawn('env', `TAY_SOCKET_PATH=${host.socket}`, 'reelhost', 'leave').ended;
+  expect({ code, err }).toEqual({ code: 4, err: expect.stringContaining(REFUSAL) });
+  expect(readFileSync(join(owner.dir, 'home/config/config.toml'), 'utf8')).toBe(paired);
+});
+
+test.runIf(requires('program:tmux'))('top refuses a host of 0.14.0', async ({ owner }) => {
+  await owner.up(CONFIG);
+  const host = await hostOf(owner, '0.14.0');
+  const tmux = await Tmux.start({ dir: owner.dir, env: { ...owner.env, SHELL: '/bin/sh' }, columns: 250, rows: 24 });
+  try {
+    await tmux.press(`reelhost top --socket ${host.socket}; echo "exit $?"`, 'Enter');
+    expect(await tmux.shows(/exit 4/)).toContain(REFUSAL);
+  } finally {
+    await tmux.close();
+  }
+});
 
 test.for([[[]], [['--drain']], [['--now']]])('stop %j stops a host of 0.14.0', async ([flags], { owner }) => {
   await owner.up(CONFIG);
