@@ -1,3 +1,4 @@
+/** Reads what `top` shows. The cost of a read depends on the size of the screen, not on the length of the queue. */
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { inspect } from '../client/connect/connection.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';
