@@ -32,6 +32,7 @@ describe.runIf(requires('linux'))('a name that is not UTF-8', { timeout: 120_000
   });
 
   test.each([
+    `${ENCODE} a.mp4`,
     `${WATCH} out`,
     'submit where',
     'submit -- true',

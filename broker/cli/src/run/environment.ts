@@ -1,15 +1,6 @@
-/** Inspects what a job takes over from the user's shell: its arguments, and the choice of ffmpeg. */
-import { isUtf8 } from 'node:buffer';
-import { existsSync, readFileSync, realpathSync } from 'node:fs';
+/** Finds the ffmpeg that the user's shell would run. */
+import { existsSync, realpathSync } from 'node:fs';
 import { basename, delimiter, join, resolve } from 'node:path';
-
-/**
- * Whether any argument of this process is not valid UTF-8. Node replaces the invalid bytes, so a job would get a
- * different file name from the one that the user typed.
- */
-export function hasUndecodedArgument(): boolean {
-  return existsSync('/proc/self/cmdline') && !isUtf8(readFileSync('/proc/self/cmdline'));
-}
 
 /** The ffmpeg that the user means: the typed path, else REELHOST_FFMPEG, else the one on PATH. */
 export function meantFfmpeg(first: string): string | undefined {

@@ -12,6 +12,8 @@ export interface PrintOptions {
   readonly summary: 'stdout' | 'stderr' | 'none';
   /** Whether the job is a step. The error's message is then omitted, because the caller prints it. */
   readonly isStep?: boolean;
+  /** The sentence that says where the job's unfinished recording is kept. */
+  readonly kept?: string | undefined;
 }
 
 /** The validator's rules for mistakes that `--unchecked` does not fix, such as an output that replaces its input. */
@@ -79,7 +81,7 @@ export function resultOf(outcome: JobOutcome): RunEnd {
 export function printOutcome(
   jobId: string,
   outcome: JobOutcome,
-  { kind, isLogShown, summary, isStep }: PrintOptions,
+  { kind, isLogShown, summary, isStep, kept }: PrintOptions,
 ): void {
   if (outcome.state === 'completed') {
     const result = fieldsOf(outcome.result);
@@ -94,11 +96,12 @@ export function printOutcome(
     return;
   }
   const { type, message, details } = outcome.error;
-  const left = kind === 'unchecked' ? 'the partial output was kept' : 'no output was written';
+  const left = kept ?? (kind === 'unchecked' ? 'the partial output was kept' : 'no output was written');
   if (outcome.state === 'cancelled') return printNotice(`${jobId.slice(0, 8)} is cancelled; ${left}`);
   const log = textOf(fieldsOf(details)['stderrTail']) ?? '';
   if (type === 'ffmpeg_failed' && log !== '' && (!isLogShown || kind === 'preset')) printNotice(log.trimEnd());
   if (isStep !== true) printNotice(`reelhost: ${message}`);
+  if (kept !== undefined && !message.includes(kept)) printNotice(`reelhost: ${kept}`);
   const isMistake = MISTAKES.test(textOf(fieldsOf(details)['rule']) ?? '');
   if (kind === 'command' && !isMistake && (type === 'argv_not_allowed' || WITHHELD.test(log))) {
     printNotice('If you trust the command and its media, run it without validator and sandbox:');

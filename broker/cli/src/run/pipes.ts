@@ -20,6 +20,11 @@ export interface Pipes {
    * connected to send it.
    */
   drained(): Promise<boolean>;
+  /**
+   * Withholds the end of standard input from `interrupt` on, until the returned function is called. Ctrl-C also ends the
+   * program that feeds the pipe, and ffmpeg must not take that for a complete input before the cancel reaches it.
+   */
+  holdEndAfter(interrupt: AbortSignal): () => void;
   close(): void;
 }
 
@@ -83,7 +88,8 @@ export async function savePipedLists(argv: readonly string[], stateDir: string, 
  */
 export async function openPipes(argv: readonly string[], stateDir: string, brokerSocket: string): Promise<Pipes> {
   const uses = streamsOf(argv);
-  if (!uses.stdin && !uses.stdout) return { order: undefined, drained: async () => true, close: () => undefined };
+  if (!uses.stdin && !uses.stdout)
+    return { order: undefined, drained: async () => true, holdEndAfter: () => () => undefined, close: () => undefined };
   // Use the system's temporary folder only if no other path is short enough, because a host that runs as a service may
   // see a different temporary folder.
   const fits = (path: string): boolean => Buffer.byteLength(path) <= MAX_SOCKET_FOLDER_BYTES;
@@ -107,9 +113,26 @@ export async function openPipes(argv: readonly string[], stateDir: string, broke
     return join(folder, name);
   };
   let received: Promise<unknown> | undefined;
+  let held = (): Promise<void> | undefined => undefined;
+  const holdEndAfter = (interrupt: AbortSignal): (() => void) => {
+    let release = (): void => undefined;
+    const released = new Promise<void>((resolve) => {
+      release = resolve;
+    });
+    held = () => (interrupt.aborted ? released : undefined);
+    return release;
+  };
   const send = (socket: Socket): void => {
     closers.push(() => process.stdin.destroy());
-    process.stdin.pipe(socket);
+    process.stdin.pipe(socket, { end: false });
+    // Wait one turn of the event loop, because the signal may arrive together with the end.
+    process.stdin.once(
+      'end',
+      () =>
+        void nextTurn()
+          .then(() => held())
+          .then(() => socket.end()),
+    );
   };
   const receive = (socket: Socket): void => {
     received = new Promise((resolve) => socket.once('close', resolve));
@@ -128,7 +151,7 @@ export async function openPipes(argv: readonly string[], stateDir: string, broke
     await new Promise((resolve) => process.stdout.write('', resolve));
     return !uses.stdout || received !== undefined;
   };
-  return { order, drained, close };
+  return { order, drained, holdEndAfter, close };
 }
 
 /** Returns the regular file to which a stream is redirected, if the system reveals it. */

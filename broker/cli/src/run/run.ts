@@ -8,6 +8,7 @@ import { basename, isAbsolute } from 'node:path';
 import { hasReachableChunks } from '@reelhost/daemon/contracts/chunk-notes';
 import { removeChunks } from '@reelhost/daemon/contracts/kept-chunks';
 import { jobFile, LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/contracts/local-run';
+import { isRecording } from '@reelhost/daemon/contracts/recordings';
 import { bytesOf, MAX_FILE_NAME_BYTES } from '@reelhost/media/internal';
 import { shellWord } from '@reelhost/protocol/internal';
 import type { BrokerClient, JobHandle, JobOutcome, ProgressReport } from '@reelhost/sdk';
@@ -35,13 +36,15 @@ import {
 import { StepSignals } from '../client/steps/step-signals.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { type PresetFlags, presetCommand, presetOrder } from '../config/presets.js';
+import { currentFolder, requireUtf8Arguments } from '../config/utf8-names.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { print, printJson, printNotice } from '../terminal/terminal.js';
 import { type Confinement, readConfinement, unconfinedWarning } from './confinement.js';
 import { type DistributionFlags, distributionOf } from './distribution.js';
 import { findDuplicateWithChunks, warnOfDuplicate } from './duplicates.js';
-import { hasUndecodedArgument, meantFfmpeg } from './environment.js';
+import { meantFfmpeg } from './environment.js';
+import { awaitKeptRecording } from './kept-recording.js';
 import { LogFollower } from './log-follower.js';
 import { ffmpegExitCode, hadLog, kindOf, printOutcome, resultOf } from './outcome.js';
 import { openPipes, type Pipes, refuseLostStreams, savePipedLists } from './pipes.js';
@@ -73,8 +76,8 @@ export async function run(words: readonly string[], options: RunOptions): Promis
   if (own.length === 0) {
     throw new CommandError(ExitCode.usage, 'the command is missing: reelhost run -- ffmpeg -i in.mov out.mp4');
   }
-  if (hasUndecodedArgument())
-    throw new CommandError(ExitCode.usage, 'an argument is not UTF-8; rename the file, for example with convmv');
+  requireUtf8Arguments();
+  const cwd = currentFolder();
   const last = own.at(-1) ?? '';
   if (hasSource(own) && existsSync(last) && statSync(last).isDirectory() && !own.includes('-f'))
     throw new CommandError(ExitCode.usage, `${last} is a folder; name a file in it`);
@@ -93,7 +96,7 @@ export async function run(words: readonly string[], options: RunOptions): Promis
   // replayed step does not need it.
   const missing = (options.after ?? options.step) === undefined ? missingInput(own) : undefined;
   if (missing !== undefined) {
-    const where = isAbsolute(missing) ? '' : ` in ${process.cwd()}`;
+    const where = isAbsolute(missing) ? '' : ` in ${cwd}`;
     throw new CommandError(ExitCode.unexpected, `there is no file ${missing}${where}`);
   }
   refuseLostStreams(argv, options);
@@ -112,7 +115,7 @@ export async function run(words: readonly string[], options: RunOptions): Promis
   const ffmpeg = meantFfmpeg(words[0] ?? '');
   const unchecked = options.unchecked === true;
   const allowDamaged = preset === undefined ? options.allowDamaged : undefined;
-  const command = { argv, cwd: process.cwd(), unchecked, preset, allowDamaged, ffmpeg, ...distribution };
+  const command = { argv, cwd, unchecked, preset, allowDamaged, ffmpeg, ...distribution };
   // Validate the command here only with `--detach` or `--after`. Otherwise the executor validates it, and a refusal is
   // reported as a failed job.
   const isDeferred = options.detach === true || options.after !== undefined;
@@ -198,6 +201,8 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
         ExitCode.unhealthy,
         'the encode is done, but its standard output did not reach this command; run it again',
       );
+    const isUnfinished = outcome.state !== 'completed' && isRecording(pipes.order);
+    const kept = isUnfinished ? await awaitKeptRecording(stateDir, id) : undefined;
     // Keep a step's log file, so that a replay can print it again for a script that reads measurements from it.
     const isLogShown = await (isNested ? log.drain() : log.finish());
     line.clear();
@@ -220,7 +225,8 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
       await deliverResult(client, step, id, () =>
         printJson({ schema: 'reelhost.run/1', id, ...resultOf(outcome), ...confinement }),
       );
-    else printOutcome(id, outcome, { kind, isLogShown, summary, isStep: step !== undefined });
+    else printOutcome(id, outcome, { kind, isLogShown, summary, isStep: step !== undefined, kept });
+    if (options.json === true && kept !== undefined) printNotice(`reelhost: ${kept}`);
     if (outcome.state === 'completed') return ExitCode.done;
     if (isCancelled) return INTERRUPTED;
     if (step !== undefined) printNotice(stepFailure(step, outcome.error));
@@ -310,7 +316,9 @@ async function follow(
   line?.show(undefined, undefined);
   const show = ({ stage, percent, detail, ...fields }: ProgressReport): void =>
     line?.show(percent, detail, stage, fields);
-  await awaitJobs(client, { jobs: [job], ended, interrupt, cancels: true, line, show });
+  await awaitJobs(client, { jobs: [job], ended, interrupt, cancels: true, line, show }).finally(
+    pipes.holdEndAfter(interrupt),
+  );
   const outcome = await ended;
   return outcome && { outcome, isCancelled: interrupt.aborted };
 }

@@ -8,25 +8,23 @@
  * A job reads its order, waits until its disks respond (job-disks.ts), gives its files safe names (names.ts) and
  * validates the command. ffmpeg then runs in a hidden work folder beside the output, with read-only inputs. Finally
  * each output gets its final name (job-outputs.ts), and the work folder is removed. An interrupted job starts again,
- * unless its outputs were complete.
+ * unless its outputs were complete. A recording keeps its unfinished outputs (recording.ts).
  */
 
 import { existsSync, mkdtempSync, readFileSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { sweepChunks } from '@reelhost/daemon/contracts/kept-chunks';
+import { isStdin, jobFile, readFinished, readLocalOrder } from '@reelhost/daemon/contracts/local-run';
+import { noteOutputMarks } from '@reelhost/daemon/contracts/output-marks';
+import { isRecording, keepRecording, recordingNotice } from '@reelhost/daemon/contracts/recordings';
+import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
 import {
-  isStdin,
-  jobFile,
+  abandonWorkFolder,
   noteWorkFolder,
-  readFinished,
-  readLocalOrder,
   sweepWorkFolders,
   workFolderName,
-} from '@reelhost/daemon/contracts/local-run';
-import { noteOutputMarks } from '@reelhost/daemon/contracts/output-marks';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
-import { abandonWorkFolder } from '@reelhost/daemon/contracts/work-folders';
+} from '@reelhost/daemon/contracts/work-folders';
 import { removeTree } from '@reelhost/daemon/fs/folder-tree';
 import { flushFileSystems, watchChanges } from '@reelhost/daemon/fs/program-output';
 import { runScript } from '@reelhost/daemon/platform/fixed-script';
@@ -50,6 +48,7 @@ import { renameFiles, withTypedNames } from './local/names.js';
 import { requireOutFolder } from './local/out-folder.js';
 import { type LocalJob, type PreparedCommand, runAsTyped, runOwnCommand } from './local/own-command.js';
 import { type PresetEnd, runPreset } from './local/preset-run.js';
+import { recordingOf } from './local/recording.js';
 import {
   failure,
   guardedOutputs,
@@ -75,7 +74,13 @@ export async function runLocally(context: LocalContext, services: MediaServices)
   if (order === null || stateDir === undefined) {
     throw new TaskError('not_local', 'only the user of this executor can submit this task, with "reelhost run"');
   }
-  return await turns.run(context.jobId, () => runJob({ order, stateDir, context, services }));
+  return await turns
+    .run(context.jobId, () => runJob({ order, stateDir, context, services }))
+    .catch((error: unknown) => {
+      const notice = recordingNotice(stateDir, context.jobId);
+      if (notice !== undefined && error instanceof Error) error.message += `; ${notice}`;
+      throw error;
+    });
 }
 
 function runJob(job: LocalJob): Promise<JsonObject> {
@@ -179,11 +184,20 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
   const [main] = [...guardedOutputs(verdict.model, names), ...outputs.slice(-1)];
   const beside = main === undefined || isDry ? services.environment['HOME'] : existing(dirname(main));
   const folder = join(beside ?? order.cwd, workFolderName(context.jobId));
-  const forget = await turns.run('sweep', async () => noteWorkFolder(stateDir, context.jobId, folder));
+  const recording =
+    isRecording(order.pipes) && main !== undefined ? recordingOf(context.jobId, names, outputs) : undefined;
+  const removeFolder = async (): Promise<boolean> => {
+    if (recording && !(await keepRecording(stateDir, context.jobId, folder, recording))) return false;
+    return await removeTree(folder).then(
+      () => true,
+      () => false,
+    );
+  };
+  const forget = await turns.run('sweep', async () => noteWorkFolder(stateDir, context.jobId, folder, recording));
   try {
     // Remove any work folder that an interrupted run of this job has left. The general cleanup misses such a folder if
     // the record of its path is gone.
-    await removeTree(folder).catch(() => undefined);
+    await removeFolder();
     const shown = prepareFolder(folder, verdict, names, stateDir);
     const links = await placeInputs({ folder, verdict, names, shown }, services.sandbox, scratch);
     // Strip the path of the folder of input links from the log, so that the log names the inputs as the user did.
@@ -203,7 +217,7 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
       durationMs: end.durationMs,
     };
   } finally {
-    if (await disks.canCleanUp(dirname(folder))) await removeTree(folder).then(forget, () => undefined);
+    if ((await disks.canCleanUp(dirname(folder))) && (await removeFolder())) forget();
     else abandonWorkFolder(stateDir, context.jobId);
   }
 }
@@ -261,6 +275,7 @@ function runIn(
   return {
     files: folderFiles(folder, { ...own, hostReserveBytes }),
     sessionDir: folder,
+    keepsFiles: isRecording(order.pipes),
     maxOutputBytes: Number.POSITIVE_INFINITY,
     hostReserveBytes,
     cache: services.sourceCache?.(context.terms),

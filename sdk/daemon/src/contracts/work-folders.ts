@@ -13,6 +13,7 @@ import { bootId, isEarlierBoot } from '../platform/boot.js';
 import { flushFolderSync } from '../platform/flush.js';
 import { isOtherPidNamespace, pidNamespace } from '../platform/pid-namespace.js';
 import { hasProcessEnded, processMark } from '../platform/processes.js';
+import { keepRecording, type Recording } from './recordings.js';
 
 const WORK = 'work';
 /** The time allowed for writing a note. An older temporary file among the notes was left by a crash. */
@@ -33,13 +34,15 @@ export interface WorkFolder {
   readonly boot?: string | null;
   readonly pidNamespace?: string;
   readonly isAbandoned?: boolean;
+  /** Set if the outputs must be kept before the folder is removed. */
+  readonly recording?: Recording | undefined;
 }
 
 /**
  * Records a work folder, so that it is found after a crash. Call this before creating the folder, and call the returned
  * function after removing the folder.
  */
-export function noteWorkFolder(stateDir: string, jobId: string, folder: string): () => void {
+export function noteWorkFolder(stateDir: string, jobId: string, folder: string, recording?: Recording): () => void {
   makePrivateFolder(join(stateDir, WORK));
   const file = join(stateDir, WORK, jobId);
   const work: WorkFolder = {
@@ -48,6 +51,7 @@ export function noteWorkFolder(stateDir: string, jobId: string, folder: string):
     mark: processMark(process.pid),
     boot: bootId(),
     pidNamespace: pidNamespace(),
+    recording,
   };
   writeWhole(file, JSON.stringify(work));
   return () => (existsSync(dirname(folder)) ? dropNote(file, folder) : abandonWorkFolder(stateDir, jobId));
@@ -78,11 +82,20 @@ export async function sweepWorkFolders(stateDir: string): Promise<void> {
     if (!(await answersSoon(dirname(work.folder)))) continue;
     // Read the note again, because the folder's job may have restarted during the wait for the disk.
     if (mayBeInUse(readWorkFolder(note) ?? work)) continue;
+    // A recording's note does not expire, because nothing else leads to its files.
+    if (!existsSync(dirname(work.folder)) && work.recording) continue;
     if (!existsSync(dirname(work.folder)) && ageMs(note) < ABSENT_DISK_MS) continue;
+    if (work.recording && !(await keepRecording(stateDir, name, work.folder, work.recording))) continue;
     // Ignore a failure, because the folder's disk may be read-only.
     if (existsSync(work.folder)) await removeTree(work.folder).catch(() => undefined);
     if (!existsSync(work.folder)) dropNote(note, work.folder);
   }
+}
+
+/** Whether an executor may still work in the job's work folder. */
+export function isWorkFolderInUse(stateDir: string, jobId: string): boolean {
+  const work = readWorkFolder(join(stateDir, WORK, jobId));
+  return work !== null && mayBeInUse(work);
 }
 
 function ageMs(note: string): number {

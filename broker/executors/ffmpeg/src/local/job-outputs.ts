@@ -1,5 +1,5 @@
 /** Decides where each file of a local job's work folder goes and what it may replace. delivery.ts moves the files. */
-import { rm } from 'node:fs/promises';
+import { rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import {
   type FinishedFile,
@@ -8,9 +8,11 @@ import {
   jobFile,
   noteFinished,
 } from '@reelhost/daemon/contracts/local-run';
+import { isRecording } from '@reelhost/daemon/contracts/recordings';
 import { keepBackups, keptResultsText } from '@reelhost/daemon/fs/backups';
 import { pathExists } from '@reelhost/daemon/fs/disk-errors';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
+import { flushFile } from '@reelhost/daemon/platform/flush';
 import type { JsonObject } from '@reelhost/sdk';
 import { behindLinks, bringBeside, flushAll, giveNames } from './delivery.js';
 import { checkPlaylistDisk, throwWriteError } from './disk-failures.js';
@@ -68,6 +70,8 @@ export async function deliver(job: LocalJob, command: PreparedCommand, report: J
       const target = found === undefined && guarded.includes(to) ? behindLinks(to) : to;
       requireOutFolder(order, [target]);
       const from = join(run.sessionDir, name);
+      // Flush a recording while it is still in the work folder, which is where it is looked for after a crash.
+      if (isRecording(order.pipes)) await flushFile(from).catch((error) => throwWriteError(error, target));
       const file = await bringBeside(from, target, terms).catch((error) => throwWriteError(error, target));
       finished.push(segments?.has(name) === true ? { ...file, isSegment: true } : file);
     }
@@ -90,7 +94,11 @@ export async function deliver(job: LocalJob, command: PreparedCommand, report: J
     });
     return { ...whole, ...listed(outputs) };
   } finally {
-    for (const { beside } of finished) await rm(beside, { force: true });
+    for (const [at, { beside }] of finished.entries()) {
+      // Return what is left of a recording to the work folder, from which it is kept. If that fails, it stays here.
+      if (isRecording(order.pipes)) await rename(beside, join(run.sessionDir, made[at] ?? '')).catch(() => undefined);
+      else await rm(beside, { force: true });
+    }
   }
 }
 

@@ -3,29 +3,17 @@
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, extname, isAbsolute, join, resolve } from 'node:path';
 import { isStdin, isStdout } from '@reelhost/daemon/contracts/local-run';
+import { type LocalNames, realPath } from '@reelhost/daemon/contracts/work-names';
 import { pathExists } from '@reelhost/daemon/fs/disk-errors';
 import { foldedPath, normalPath, pathProblem } from '../core/argv/path-rules.js';
+
+export { type LocalNames, realPath };
 
 /**
  * From this many files on, the sandbox exposes the whole folder of a sequence or list, because a mount for each file is
  * slow.
  */
 export const MANY_FILES = 32;
-
-/** Maps the names in a job's work folder to the user's files. This is plain data, so it can be sent to a thread. */
-export interface LocalNames {
-  /** The user's working directory, as an absolute path. */
-  readonly cwd: string;
-  /** The absolute path of each file or folder that was given a new name. */
-  readonly given: Readonly<Record<string, string>>;
-}
-
-/** Returns the path on this host that a name in the work folder stands for. */
-export function realPath({ cwd, given }: LocalNames, path: string): string {
-  const [first = ''] = path.split('/');
-  const known = [path, first].find((name) => Object.hasOwn(given, name));
-  return known === undefined ? join(cwd, path) : join(given[known] ?? '', path.slice(known.length));
-}
 
 /**
  * Matches names with a protocol, which stay unchanged for the validator to refuse. Any other name with a colon is a

@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { jobFile, type LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
+import { isRecording } from '@reelhost/daemon/contracts/recordings';
 import { hasProcessEnded } from '@reelhost/daemon/platform/processes';
 import { failureReason } from '@reelhost/media';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
@@ -31,6 +32,7 @@ import { realPath } from './local-names.js';
 import { type RenamedArgv, withTypedNames } from './names.js';
 import { withUmask } from './permissions.js';
 import type { PresetEnd as CommandEnd } from './preset-run.js';
+import { RecordingStop } from './recording.js';
 import { gpuFailure, otherProgram } from './refusals.js';
 import { userReads, userVariables } from './user-environment.js';
 
@@ -71,7 +73,9 @@ const DEVICES = new Map(['stdin', 'stdout', 'stderr'].map((name, fd) => [`/dev/$
 /** Runs the command in the sandbox. @throws TaskError stream_lost, ffmpeg_failed for a GPU problem of the host, and those of `executeChecked` */
 export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Promise<CommandEnd> {
   const { order, services } = job;
-  const { verdict, renamed, shown, links, run } = command;
+  const { verdict, renamed, shown, links } = command;
+  const stop = isRecording(order.pipes) ? new RecordingStop(command.run.signal, services.hold) : undefined;
+  const run = stop === undefined ? command.run : { ...command.run, signal: stop.signal };
   const { global, files } = verdict.model;
   const devices = devicesFor(verdict.model, services.gpu, true);
   const target = global.findLast(({ name }) => name === 'progress')?.words[1];
@@ -110,7 +114,9 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
     start: (sinks) =>
       withRebuiltArgv({ ...verdict, model }, additions, services, (argv, scripts) => {
         const parts = { files: shown, devices, reads: [...reads, ...scripts], variables };
-        return execute('ffmpeg', isForced ? ['-y', ...argv] : argv, NO_LIMIT, run, sinks, parts);
+        const start = (own: Sinks): Promise<ProgramEnd> =>
+          execute('ffmpeg', isForced ? ['-y', ...argv] : argv, NO_LIMIT, run, own, parts);
+        return stop === undefined ? start(sinks) : stop.around(sinks, start);
       }),
   });
   const problem = end.exitCode === 0 ? undefined : await gpuProblem(verdict.model, services, true, order.variables);

@@ -149,7 +149,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
     if (met === 1 && (await diskRoom()) <= 0) breach ??= hostDiskFull(bounds.hostReserveBytes);
   }
   if (breach) {
-    if (writes) await removeGrown(sessionDir, before.files);
+    if (writes && run.keepsFiles !== true) await removeGrown(sessionDir, before.files);
     throw breach;
   }
   if (outcome.stopped === 'timeout')

@@ -1,0 +1,21 @@
+/** Finds out where the recording of a job that did not succeed is kept. */
+import { setTimeout as wait } from 'node:timers/promises';
+import { recordingNotice } from '@reelhost/daemon/contracts/recordings';
+import { isWorkFolderInUse, sweepWorkFolders } from '@reelhost/daemon/contracts/work-folders';
+import { SAVE_MS } from '@reelhost/protocol/internal';
+
+const POLL_MS = 50;
+/** Allows for ffmpeg's time to finish, and for the kill and the flush that follow. */
+const KEPT_WITHIN_MS = 2 * SAVE_MS;
+
+/**
+ * Waits until the executor has left the job's work folder, because a cancelled job ends before its program does.
+ * @returns the sentence for the user, or undefined if the job has written nothing
+ */
+export async function awaitKeptRecording(stateDir: string, jobId: string): Promise<string | undefined> {
+  const deadline = performance.now() + KEPT_WITHIN_MS;
+  while (isWorkFolderInUse(stateDir, jobId) && performance.now() < deadline) await wait(POLL_MS);
+  // If the executor has crashed, the sweep keeps the recording.
+  await sweepWorkFolders(stateDir);
+  return recordingNotice(stateDir, jobId);
+}
