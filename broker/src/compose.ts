@@ -13,6 +13,7 @@ import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
 import { readGate, recordPauseEnd, watchGateFiles } from '@reelhost/daemon/contracts/work-gate';
 import type { LifeLock } from '@reelhost/daemon/fs/life-lock';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
+import { endingSince } from '@reelhost/daemon/output/ending-marker';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { ExitCode } from '@reelhost/daemon/process/exit-codes';
 import { ownVersion } from '@reelhost/daemon/process/own-version';
@@ -86,6 +87,7 @@ export async function serveLocked(
     takeClaim: (jobId) => orders.takeClaim(jobId),
     copyOrder: (orderId, jobId) => orders.copy(orderId, jobId),
     hasEncodeOrder: (jobId) => readLocalOrder(stateDirectory, jobId) !== null,
+    hasEndingMarker: (jobId) => endingSince(outputDirOf(stateDirectory), jobId) !== undefined,
     isPaused: () => !readGate(stateDirectory).isOpen,
     reloadPolicy: () => {
       const next = readPolicyFile(options.policy, socketLocation.path);
@@ -337,7 +339,14 @@ export function createEngine(
   directories: SessionDirectories,
   rules: Pick<
     World,
-    'policy' | 'hostClockMs' | 'reloadPolicy' | 'isPaused' | 'takeClaim' | 'copyOrder' | 'hasEncodeOrder'
+    | 'policy'
+    | 'hostClockMs'
+    | 'reloadPolicy'
+    | 'isPaused'
+    | 'takeClaim'
+    | 'copyOrder'
+    | 'hasEncodeOrder'
+    | 'hasEndingMarker'
   > = {
     hostClockMs: 0,
     policy: {},
@@ -346,6 +355,7 @@ export function createEngine(
     takeClaim: () => false,
     copyOrder: () => undefined,
     hasEncodeOrder: () => false,
+    hasEndingMarker: () => false,
   },
 ): Engine {
   const { journal, path, instance, generation, nextSeq, setAside, lost } = opened;

@@ -43,6 +43,8 @@ export class CoreBench {
   readonly claims = new Set<string>();
   /** Each copy of an order, as its source and its job. */
   readonly copiedOrders: (readonly [string, string])[] = [];
+  /** Ids of the jobs whose executor has marked that it is ending their program. */
+  readonly ending = new Set<string>();
   readonly closedOrders: string[] = [];
   /** What each connection was sent, in order. */
   readonly sent = new Map<number, Sent[]>();
@@ -291,6 +293,7 @@ export class CoreBench {
       takeClaim: (id: string) => this.claims.delete(id),
       copyOrder: (orderId: string, jobId: string) => void this.copiedOrders.push([orderId, jobId]),
       hasEncodeOrder: () => false,
+      hasEndingMarker: (id: string) => this.ending.has(id),
       policy: this.policy,
       reloadPolicy: () => this.policy,
       hasPins: (sessionId: string) => this.pinned.has(sessionId),

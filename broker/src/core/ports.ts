@@ -86,6 +86,8 @@ export interface World {
   copyOrder(orderId: string, jobId: string): void;
   /** Whether the owner's `run` or watch has stored an order under this id. */
   hasEncodeOrder(jobId: string): boolean;
+  /** Whether the job's executor has marked that it is ending the job's program. */
+  hasEndingMarker(jobId: string): boolean;
 }
 
 export interface Processes {

@@ -16,6 +16,7 @@ import { RecentJobs } from './model/recent-jobs.js';
 import type { Resident } from './model/resident.js';
 import type { Schedule } from './model/schedule.js';
 import type { Session } from './model/session.js';
+import type { StepOwner } from './model/step-record.js';
 import { type Moment, type Timer, Timers } from './model/timers.js';
 import type { Archive, Entropy, World } from './ports.js';
 import type { Settings } from './settings.js';
@@ -113,6 +114,8 @@ export class Core {
   readonly queuedFirings = new Map<string, () => void>();
   /** The connections that watch each job, by job id. */
   readonly subscribers = new Map<string, Set<Peer>>();
+  /** The processes that own steps, by pid and fingerprint. See steps/step-owners.ts. */
+  readonly stepOwners = new Map<string, StepOwner>();
   /** The connections for which flow control is holding back a finished job's outcome, by job id. */
   readonly owedOutcomes = new Map<string, Set<Peer>>();
   /** The connections of `watch_registry`, each with the task prefix that it has requested. */

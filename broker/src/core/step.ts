@@ -31,6 +31,7 @@ import { spaceMeasured } from './sharing/registry.js';
 import { restoreResidents } from './sharing/residents.js';
 import { registerUnstarted } from './sharing/standby.js';
 import { Core, type Degraded, disconnect } from './state.js';
+import { ownerDisconnected, restoreOwners } from './steps/step-owners.js';
 
 /** An event that ../driver.ts reports to the core. Inputs of a connection that has ended are ignored. */
 export type Input =
@@ -121,6 +122,7 @@ export class Engine {
     // A temporary broker has no policy, so it would wrongly conclude that every resident executor has exited.
     if (!isBorrowed) restoreResidents(this.#core);
     restore(this.#core, stored);
+    if (!isBorrowed) restoreOwners(this.#core);
   }
 
   take(input: Input, now: Moment): void {
@@ -165,6 +167,7 @@ export class Engine {
         return bytesTaken(core, peer, input.bytes);
       case 'closed':
         clientLeft(core, peer);
+        ownerDisconnected(core, peer);
         return peerClosed(core, peer);
       case 'fault':
         executorUnreadable(core, peer, input.message);

@@ -280,6 +280,8 @@ export interface CancelExecution extends Base<'cancel_execution'> {
   readonly reservation_id: string;
   readonly execution_id: string;
   readonly reason?: 'cancel' | 'timeout' | 'session_closed';
+  /** Kill the job's programs at once, even if an earlier message has given them time to stop. */
+  readonly kill?: true;
 }
 
 /** The outcome of a watched job. */

@@ -133,6 +133,7 @@ export function readPush(envelope: Envelope): Push | undefined {
         reservation_id: text(envelope, 'reservation_id'),
         execution_id: text(envelope, 'execution_id'),
         ...(reason === undefined ? {} : { reason }),
+        ...(envelope.value('kill') === true ? { kill: true } : {}),
       };
     }
     case 'ping':

@@ -58,6 +58,8 @@ export interface Hello extends Base<'hello'> {
   readonly from_job?: string;
   /** The client's parent process, if that is a shell. */
   readonly shell_pid?: number;
+  /** The steps that this client requests are killed if its process, which `pid` names, dies. */
+  readonly owns_steps?: boolean;
   readonly resume?: readonly ResumeEntry[];
 }
 

@@ -96,7 +96,7 @@ export function readHello(envelope: Envelope, limits: RequestLimits = REQUEST_LI
     if (!isJobId(id)) return invalidHello(`${name} must be a job id`);
     hello[name] = id;
   }
-  for (const name of ['timed_wait', 'passive_wait'] as const) {
+  for (const name of ['timed_wait', 'passive_wait', 'owns_steps'] as const) {
     const value = envelope.value(name) ?? false;
     if (typeof value !== 'boolean') return invalidHello(`${name} must be a boolean`);
     if (value) hello[name] = true;

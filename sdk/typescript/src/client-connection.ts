@@ -11,6 +11,7 @@ import { Deferred } from './deferred.js';
 import { BrokerError, TEMPORARY_REFUSALS } from './errors.js';
 import { type ConnectionTerms, IDLE_TERMS, readHelloOk } from './hello-reply.js';
 import { Link, type LinkOwner } from './link.js';
+import { pidNamespace } from './own-process.js';
 import { refusal, replyError, sendError } from './request-errors.js';
 
 const MAX_TIMER_MS = 2 ** 31 - 1;
@@ -21,8 +22,14 @@ export interface ReplyWaitOptions {
   readonly keepsWaiting?: ((waitedMs: number, isConnected: boolean) => boolean) | undefined;
 }
 
+/** An option of `BrokerClient.connect` for the `reelhost` command of a step. */
+export interface StepOwnerOptions {
+  /** Makes the broker kill this client's steps if this process dies. */
+  readonly ownsSteps?: boolean | undefined;
+}
+
 /** The fields of `hello`, and how long to wait for replies. */
-export interface ConnectionOptions extends ReplyWaitOptions {
+export interface ConnectionOptions extends ReplyWaitOptions, StepOwnerOptions {
   readonly socketPath: string | undefined;
   readonly connectOnce: boolean;
   readonly reconnect: boolean;
@@ -194,6 +201,7 @@ export class ClientConnection implements LinkOwner {
       timed_wait: timedWait,
       passive_wait: passiveWait,
       shell_pid: shellPid,
+      ...(this.#options.ownsSteps === true && { owns_steps: true, pid_namespace: pidNamespace() }),
     };
     const hello = { mode: 'client', runtime_id: runtimeId, max_concurrency: 0, ...extended };
     this.#link.send(encode('hello', this.#helloId, hello));

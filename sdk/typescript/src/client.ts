@@ -16,7 +16,12 @@ import {
   submissionJobId,
 } from '@reelhost/protocol';
 import { type EndedJobs, rawMemberOf } from '@reelhost/protocol/internal';
-import { ClientConnection, type ConnectionOwner, type ReplyWaitOptions } from './client-connection.js';
+import {
+  ClientConnection,
+  type ConnectionOwner,
+  type ReplyWaitOptions,
+  type StepOwnerOptions,
+} from './client-connection.js';
 import {
   type EnqueueRequest,
   enqueueFields,
@@ -171,7 +176,7 @@ export class BrokerClient implements ConnectionOwner {
   #onEnds: ((ended: EndedJobs) => void) | undefined;
   #process: ReturnType<typeof processFields> | undefined;
 
-  private constructor(options: ClientOptions & ReplyWaitOptions) {
+  private constructor(options: ClientOptions & ReplyWaitOptions & StepOwnerOptions) {
     this.#event = options.onEvent ?? stderrLog('client');
     const connection = {
       socketPath: options.socketPath,
@@ -184,6 +189,7 @@ export class BrokerClient implements ConnectionOwner {
       passiveWait: options.passiveWait,
       fromJob: options.fromJob ?? options.withinJob ?? [process.env['REELHOST_JOB_ID']].find(isJobId),
       shellPid: options.shellPid,
+      ownsSteps: options.ownsSteps,
       requestTimeoutMs: options.requestTimeoutMs ?? 30_000,
       connectTimeoutMs: options.connectTimeoutMs,
       keepsWaiting: options.keepsWaiting,
@@ -524,5 +530,6 @@ export class BrokerClient implements ConnectionOwner {
 
 function readCancel(reply: Envelope): CancelReply {
   const stopped = reply.value('stopped');
-  return { job: readJob(reply), stopped: typeof stopped === 'boolean' ? stopped : undefined };
+  const ending = reply.value('parent_ending') === true && { parentEnding: true };
+  return { job: readJob(reply), stopped: typeof stopped === 'boolean' ? stopped : undefined, ...ending };
 }

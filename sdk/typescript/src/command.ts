@@ -15,6 +15,7 @@ import type { LeftoverPeriod } from '@reelhost/protocol/internal';
 import { TaskError } from './errors.js';
 import { hostSettings } from './host-settings.js';
 import { endedByStopSignal, interruptIfStopping } from './interruption.js';
+import { onKillOrder } from './kill-order.js';
 import { nextProgramMarker } from './own-process.js';
 import type { OutputSink } from './printed-output.js';
 import { ProcessTree } from './process-tree.js';
@@ -109,6 +110,7 @@ export async function runCommand(
   const ending = new Ending(tree, () => (isStopping() ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS));
   const abort = (): void => ending.terminate();
   signal.addEventListener('abort', abort, { once: true });
+  const endKillOrder = onKillOrder(signal, () => void ending.kill());
   const output = collect(child, maxOutputBytes, abort);
   child.stderr?.on('data', (chunk: Buffer) => jobOutput?.('stderr', chunk));
   // Ignore write errors, because a program may end without reading its input.
@@ -146,6 +148,7 @@ export async function runCommand(
     return { exitCode: code ?? 128 + (ended === null ? 0 : constants.signals[ended]), stdout, stderr };
   } finally {
     signal.removeEventListener('abort', abort);
+    endKillOrder();
     child.stdout?.destroy();
     child.stderr?.destroy();
     guard.stop();
@@ -174,7 +177,7 @@ class Ending {
     this.#phase = 'terminated';
     this.signalled = Date.now();
     this.#tree.send('SIGTERM');
-    this.#timer = setTimeout(() => this.#kill(), this.#killAfterMs());
+    this.#timer = setTimeout(() => this.kill(), this.#killAfterMs());
   }
 
   /**
@@ -192,11 +195,11 @@ class Ending {
       this.terminate();
       await this.#tree.wait(() => this.#phase === 'killed');
     }
-    await this.#kill();
+    await this.kill();
     return late;
   }
 
-  #kill(): Promise<void> {
+  kill(): Promise<void> {
     clearTimeout(this.#timer);
     this.#phase = 'killed';
     this.#killed ??= this.#tree.kill();

@@ -3,6 +3,7 @@
  * decides which executions run or wait, and which reports to keep.
  */
 import {
+  type CancelExecution,
   ERROR_CODES,
   type ErrorCode,
   type ErrorRow,
@@ -114,6 +115,12 @@ export class ExecutorRuns {
     if (!this.#orders.has(order.executionId)) this.#orders.set(order.executionId, execute);
     this.perform(this.table.ordered(order));
     this.#watchQueue();
+  }
+
+  /** The broker sent `cancel_execution`. */
+  cancelled({ execution_id: id, reason = 'cancel', kill }: CancelExecution): void {
+    if (kill === true) this.#runs.get(id)?.kill();
+    this.perform(this.table.cancelled(id, reason));
   }
 
   /** Gives the queued jobs back to the broker if the first of them has not started within `WAITING_MS`. */

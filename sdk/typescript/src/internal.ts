@@ -3,3 +3,4 @@
 export type { ReplyWaitOptions } from './client-connection.js';
 export { RUN_SCHEDULE } from './client-requests.js';
 export { allowToSave, endedByStopSignal, interruptIfStopping } from './interruption.js';
+export { onKillOrder } from './kill-order.js';

@@ -12,6 +12,8 @@ export interface CancelReply {
    * `reelhost.1`.
    */
   readonly stopped: boolean | undefined;
+  /** Set if the job is a step, and the attempt of the client's job `withinJob` is being ended too. */
+  readonly parentEnding?: boolean;
 }
 
 /** A producer's handle to one job. */

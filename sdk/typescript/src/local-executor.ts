@@ -262,10 +262,9 @@ export class LocalExecutor implements Executor, LinkOwner {
       case 'execute':
         this.#runs.ordered(push);
         return;
-      case 'cancel_execution': {
-        this.#runs.perform(this.#runs.table.cancelled(push.execution_id, push.reason ?? 'cancel'));
+      case 'cancel_execution':
+        this.#runs.cancelled(push);
         return;
-      }
       case 'ping':
         this.#link.pong(this.#requestId(), push.ping_id);
         return;

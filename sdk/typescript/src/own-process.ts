@@ -17,7 +17,8 @@ export function processFields(suffix = ''): { pid: number; pid_namespace: string
   return { pid: process.pid, pid_namespace: pidNamespace(), instance_id: ownInstanceId() + suffix };
 }
 
-function pidNamespace(): string | undefined {
+/** Names this process's PID namespace, in which its pid is valid. Undefined except on Linux. */
+export function pidNamespace(): string | undefined {
   try {
     return `${readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()}/${readlinkSync('/proc/self/ns/pid')}`;
   } catch {

@@ -23,6 +23,7 @@ import { describeFailure, TaskError } from './errors.js';
 import { type ConnectionTerms, IDLE_TERMS } from './hello-reply.js';
 import { type InterruptWhen, onInterruption, saveOf } from './interruption.js';
 import { JobPrograms } from './job-programs.js';
+import { orderKill } from './kill-order.js';
 import { type OutputSink, printingTo } from './printed-output.js';
 import { type JobLog, type TaskContext, taskContext } from './task-context.js';
 import type { TaskDefinition } from './task-definition.js';
@@ -182,6 +183,11 @@ export class Run {
     clearTimeout(this.#progressTimer);
     this.#ended = true;
     this.#hooks.ended(report);
+  }
+
+  /** Kills the job's programs at once, even those that an earlier abort has given time to stop. */
+  kill(): void {
+    if (this.#controller !== undefined) orderKill(this.#controller.signal);
   }
 
   /** Asks the handler to stop. Only the first cause counts. */

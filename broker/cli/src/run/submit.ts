@@ -75,12 +75,13 @@ export async function submit(
   try {
     signals?.cover(id);
     const job = await enqueueJob(client, { ...options, id, task: LOCAL_RUN_TASK, args });
-    signals?.cover(job.jobId);
+    signals?.follow(job);
     if (job.jobId !== id) discardOrder();
     await removeReplacedChunks(client, replaceable);
     return job;
   } catch (error) {
     if (codeOf(error) === 'step_rejected') discardOrder();
+    await signals?.release(error);
     throw error;
   }
 }

@@ -12,13 +12,15 @@ const gate = (name: string): string => `until test -e ${name}; do sleep 0.1; don
 async function expectCancel(owner: Owner, command: string, rest: string, executors = ''): Promise<void> {
   await owner.up(CONFIG + executors);
   let stepId: string | undefined;
-  // It drops the reply to `enqueue`, and all that follows.
+  let held: (() => void)[] | undefined = [];
+  // It holds back the reply to `enqueue`, and all that follows, until the step is cancelled.
   const proxy = createServer((near) => {
     const far = connect(owner.places.socket);
     for (const socket of [near, far]) socket.on('error', () => undefined);
     near.pipe(far).on('data', (chunk: Buffer) => {
       stepId ??= /"enqueued".*?"job_id":"(\w+)"/.exec(chunk.toString('latin1'))?.[1];
-      if (stepId === undefined) near.write(chunk);
+      if (stepId === undefined || held === undefined) near.write(chunk);
+      else held.push(() => near.write(chunk));
     });
   }).listen(join(owner.dir, 'proxy.sock'));
   try {
@@ -29,6 +31,8 @@ async function expectCancel(owner: Owner, command: string, rest: string, executo
     await eventually(async () => expect(await owner.inspect(stepId)).toMatchObject({ state: 'executing' }));
     owner.write('signal');
     await eventually(async () => expect(await owner.inspect(stepId)).toMatchObject({ state: 'cancelled' }));
+    for (const pass of held) pass();
+    held = undefined;
     owner.write('fallback');
     expect(await owner.ended(id)).toMatchObject({ state: 'completed', result: { stdout: '143\n' } });
   } finally {

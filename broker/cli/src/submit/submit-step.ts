@@ -31,7 +31,7 @@ export interface EnqueuedStep {
   /** Whether the job was submitted by an earlier attempt of the parent. */
   readonly isRecorded: boolean;
   /**
-   * The handlers that cancel the step on SIGINT or SIGTERM, until {@link awaitStep} has seen the step end. Undefined
+   * The handlers that cancel the step on a signal, until {@link awaitStep} has seen the step end. Undefined
    * outside a job.
    */
   readonly signals: StepSignals | undefined;
@@ -54,7 +54,7 @@ export async function enqueueStep(
     const work = [argv, mergeOutput, process.cwd(), variables, input.digest('hex')];
     signals?.cover(id);
     const handle = await enqueueJob(client, { ...request, ...stepTerms(step, work), id });
-    signals?.cover(handle.jobId);
+    signals?.follow(handle);
     const isRecorded = handle.jobId !== id;
     if (isRecorded) discardOrder?.();
     return { handle, isRecorded, signals };
@@ -62,7 +62,7 @@ export async function enqueueStep(
   try {
     return await withOrder(client, hashed, (submit) => submit(enqueue));
   } catch (error) {
-    await signals?.release();
+    await signals?.release(error);
     const given = { variables: order ? namesOf(order.environment) : [], hasStdin: order?.stdin !== undefined };
     const work = { ...order?.command, ...given, task: request.task, args: request.args.value(), cwd: process.cwd() };
     throw await asStepError(client, step, work, error);

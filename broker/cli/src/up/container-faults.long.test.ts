@@ -61,6 +61,17 @@ describe.runIf(hasDocker).concurrent("a job's container", () => {
     expect(owner.events('TERM', 'finished')).toEqual(['TERM', 'finished']);
   });
 
+  test('is killed if it is a step whose command dies, whatever its --stop-timeout', async ({ owner }) => {
+    await owner.up('');
+    const script = '"$@" & until test -e die; do sleep 0.1; done; kill -9 $!';
+    const step = ['reelhost', 'submit', '--step', 'a', '--', ...owner.command('job', ENDLESS)];
+    await owner.ok('submit', '--', 'sh', '-c', script, 'sh', ...step);
+    await owner.sees('started');
+    owner.write('die');
+    await eventually(async () => expect(await owner.containers()).toEqual([]));
+    expect(owner.events('TERM', 'finished')).toEqual([]);
+  });
+
   test('ends before the retry after a timeout, which keeps its own time and can reuse the name', async ({ owner }) => {
     await owner.up(task(owner, owner.command('job', 35, `--name=${basename(owner.dir)}`)));
     const id = await owner.enqueue('work', {}, { timeoutMs: 20_000, retries: 1 });

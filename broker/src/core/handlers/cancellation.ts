@@ -9,6 +9,7 @@ import type { Execution } from '../model/execution.js';
 import { isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { after, type Core, type RequestOf, refuse, reply } from '../state.js';
+import { isAttemptEnding } from '../steps/step-owners.js';
 import { executionsWithin, isStillStopping } from '../steps/step-records.js';
 import { noteCancel, noteUndelivered } from '../steps/unfinished-steps.js';
 
@@ -64,5 +65,7 @@ export function cancelJob(core: Core, peer: Peer, request: RequestOf<'cancel'>):
 function confirm(core: Core, peer: Peer, requestId: string, job: Job, isStopped: boolean): void {
   // `stopped` belongs to the protocol extension `reelhost.1`, so other clients do not get it.
   const more = peer.extension ? `,"stopped":${isStopped}` : '';
-  reply(core, peer, 'cancelled', requestId, `,"status":"${job.state}","job":${jobText(core, peer, job, false)}${more}`);
+  const isEnding = job.step !== null && peer.withinJob !== null && isAttemptEnding(core, peer.withinJob);
+  const fields = `,"status":"${job.state}","job":${jobText(core, peer, job, false)}${more}`;
+  reply(core, peer, 'cancelled', requestId, isEnding ? `${fields},"parent_ending":true` : fields);
 }

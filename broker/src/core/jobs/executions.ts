@@ -109,15 +109,19 @@ export function freeExecution(core: Core, execution: Execution, stopped: boolean
   } else core.records.sessions.add(session); // The session was closed while this execution still ran.
 }
 
-/** Sends `cancel_execution`, unless the executor is disconnected. The executor may ignore the request. */
+/**
+ * Sends `cancel_execution`, unless the executor is disconnected. The executor may ignore the request. With `kill`, the
+ * job's programs get no time to stop.
+ */
 export function stopExecution(
   core: Core,
   execution: Pick<Execution, 'connection' | 'executionId'>,
   reason: 'cancel' | 'timeout' | 'session_closed',
+  kill = false,
 ): void {
   const peer = execution.connection;
   if (peer === null) return;
-  const why = peer.extension ? `,"reason":"${reason}"` : '';
+  const why = peer.extension ? `,"reason":"${reason}"${kill ? ',"kill":true' : ''}` : '';
   const id = execution.executionId;
   push(core, peer, 'cancel_execution', `,"reservation_id":"${reservationOf(id)}","execution_id":"${id}"${why}`);
   if (!peer.extension) probeStart(core, peer, id);

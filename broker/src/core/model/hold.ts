@@ -59,6 +59,8 @@ export class Hold {
    * runs it. It is set only if something waits for the work to stop. The hold then waits for the executor's report.
    */
   connection: { inFlight: number } | null = null;
+  /** Whether the work must be killed at once. Not durable, because a restarted broker decides it again. */
+  isKilled = false;
   timer: Timer | null = null;
 
   constructor(

@@ -2,7 +2,7 @@
 
 import { RawJson, type TaskDeclaration } from '@reelhost/protocol';
 import type { Hold } from './hold.js';
-import { isSameProcess } from './identity.js';
+import { type HostProcess, isSameProcess } from './identity.js';
 import type { StoredExecution } from './job.js';
 import { NO_RULES, type Rules } from './needs.js';
 import type { Timer } from './timers.js';
@@ -77,6 +77,8 @@ export class Peer {
   fromJob: string | null = null;
   /** The pid of the client's parent process, if that is a shell. */
   shellPid: number | undefined = undefined;
+  /** The client's process, if it has sent `owns_steps` and the broker can see that process. */
+  stepOwner: HostProcess | undefined = undefined;
   /** `max_concurrency` of its `hello`. The policy may lower it to `maxConcurrency`. */
   offeredSlots = 0;
   maxConcurrency = 0;

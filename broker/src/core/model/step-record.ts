@@ -1,4 +1,6 @@
 /** Defines the records that the broker keeps of steps. docs/reference/local-protocol.md, Steps. */
+import type { HostProcess } from './identity.js';
+import type { Timer } from './timers.js';
 
 /** The immutable fields that identify a step. */
 export interface StepTerms {
@@ -11,6 +13,16 @@ export interface StepTerms {
   /** The names of the steps from the root down to this one. */
   readonly path: readonly string[];
   readonly fingerprint: string | undefined;
+  /** The process with which this step ends, usually its `reelhost` command. See steps/step-owners.ts. */
+  readonly owner?: HostProcess | undefined;
+}
+
+/** A process that owns steps. */
+export interface StepOwner {
+  readonly process: HostProcess;
+  readonly stepIds: Set<string>;
+  /** While the process is disconnected, this timer polls whether it has died. */
+  timer: Timer | null;
 }
 
 /** The stored state of one step: which job ran it most recently, and who last requested it. */

@@ -15,6 +15,7 @@ import { resumableExecutions } from '../settings.js';
 import { recordReturn } from '../sharing/kept-ops.js';
 import { identify } from '../sharing/policy.js';
 import { after, type Core, disconnect, log, reply } from '../state.js';
+import { ownerConnected } from '../steps/step-owners.js';
 import { endForgotten, resumeExecution } from './absent-executors.js';
 
 export function peerConnected(core: Core, id: number, socket: string | null, isForeign: boolean): void {
@@ -45,6 +46,7 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
   peer.hasTimedWait = request.timed_wait === true;
   peer.hasPassiveWait = request.passive_wait === true;
   peer.shellPid = request.shell_pid;
+  if (request.owns_steps === true) ownerConnected(core, peer, request);
   identify(core, peer);
   if (peer.mode !== 'client') {
     recognise(core, peer, request);
@@ -62,7 +64,7 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
     const hold = core.holds.get(id);
     if (execution?.connection === peer && execution.phase === 'stopping') stopExecution(core, execution, 'timeout');
     else if (hold?.isLeftover === true && !hold.run.terms.hasOutcome && isReportPending(core, peer, id))
-      stopExecution(core, { connection: peer, executionId: id }, 'cancel');
+      stopExecution(core, { connection: peer, executionId: id }, 'cancel', hold.isKilled);
   }
   const { id: connection, mode, runtimeId, extension, software } = peer;
   const peerPid = mode === 'client' ? (request.pid ?? null) : peer.pid;

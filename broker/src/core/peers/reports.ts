@@ -21,6 +21,7 @@ import { coordinate, freeSlots } from '../sharing/coordinators.js';
 import { awaitsFirstRegistration } from '../sharing/kept-ops.js';
 import { withdraw } from '../sharing/registry.js';
 import { after, type Core, log, loggedIds, type RequestOf, refuse, reply } from '../state.js';
+import { checkOwners } from '../steps/step-owners.js';
 import { repeatFailedSteps } from '../steps/step-replay.js';
 import { whyUnfinished } from '../steps/unfinished-steps.js';
 import { countUnannouncedStop } from './unannounced-stops.js';
@@ -154,6 +155,7 @@ export function reportSucceeded(core: Core, peer: Peer, request: RequestOf<'succ
   if (execution === null) return;
   const limit = peer.extension ? core.settings.extensionMaxResultBytes : core.settings.maxResultBytes;
   const text = `the result has ${resultBytes} bytes, ${limit} are allowed`;
+  checkOwners(core, execution.job);
   const why = whyUnfinished(core, execution, request);
   const hasProgramFailed = programFailure(request.result.text) !== null;
   if (hasProgramFailed) repeatFailedSteps(core, execution.job);

@@ -13,6 +13,7 @@ import { hasFailed, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { pathKey, type StepCourse, type StepRecord, type StepTerms, stepTitle } from '../model/step-record.js';
 import { type Core, log } from '../state.js';
+import { addOwnedStep } from './step-owners.js';
 import { countSteps, ledgerOf, linkStep, recordStep } from './step-records.js';
 import { isReplayable, newRun, recordRefusal, recordReplay } from './step-replay.js';
 import { noteMissingStep } from './unfinished-steps.js';
@@ -44,7 +45,7 @@ export function requestStep(core: Core, peer: Peer, request: Enqueue, id: string
   const { parent: parentId = '', step: name = '', fingerprint } = request.options;
   const { root = parentId, path: outer = [] } = execution.job.step ?? {};
   const path = [...outer, name];
-  const terms: StepTerms = { parent: parentId, root, path, fingerprint };
+  const terms: StepTerms = { parent: parentId, root, path, fingerprint, owner: peer.stepOwner };
   const record = { root, path: pathKey(path), job: id, askedIn: execution.executionId, askedAs: id };
   const origin = { programAskedAt: peer.withinJob === parentId ? core.now.wall : undefined, shell: peer.shellPid };
   const newStep = { kind: 'new', terms, record, origin } as const;
@@ -128,6 +129,7 @@ export function addStep(core: Core, job: Job, { terms, record, origin, old }: Ne
   job.step = terms;
   job.newPriority = core.jobs.get(terms.parent)?.priority || null;
   linkStep(core, job);
+  addOwnedStep(core, job);
   const ledger = ledgerOf(core, terms.root);
   recordStep(core, { ...record, course: { ...newRun(ledger, ledger.records.get(record.path)), ...origin } });
 }

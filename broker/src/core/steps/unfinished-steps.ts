@@ -77,11 +77,12 @@ function isAccepted(core: Core, { job, executionId }: Execution, name: string): 
  * when it gets a signal. {@link cutOffWork} later checks whether the script had exited without waiting for the command.
  *
  * Cancelling a finished job is ignored, unless the job is a step. A step's command may still have been copying the
- * step's output to the script, so some of that output may be lost.
+ * step's output to the script, so some of that output may be lost. A repeated cancel is ignored too, because a step's
+ * command sends those while it waits for the step's program.
  */
 export function noteCancel(core: Core, peer: Peer, { id, state, step }: Job): void {
   const execution = scriptOf(core, peer);
-  if (execution === undefined || (step === null && isFinal(state))) return;
+  if (execution === undefined || state === 'cancelled' || (step === null && isFinal(state))) return;
   execution.lastCancel = { title: step === null ? `job ${id}` : `its ${stepTitle(step)}`, at: core.now.wall };
 }
 

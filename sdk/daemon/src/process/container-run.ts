@@ -96,6 +96,9 @@ for id in $ids; do
 done
 [ $stopped = 0 ]`;
 
+const KILL_SCRIPT = `cd "$1" || cd /
+ids=$("$2" ps --quiet --filter "label=$3") && [ -n "$ids" ] && exec "$2" kill $ids`;
+
 export function isContainerClient(program: string): boolean {
   return CLIENTS.includes(basename(program));
 }
@@ -137,6 +140,13 @@ function hostIdentity(stateDir: string | undefined): unknown[] {
  */
 export function startStopTimeout(run: ContainerRun): void {
   startDetached(CONT_SCRIPT, run)
+    .on('error', () => undefined)
+    .unref();
+}
+
+/** Sends SIGKILL to the containers with this label, whatever their `--stop-timeout`. It does not wait for them. */
+export function killContainer(run: ContainerRun): void {
+  startDetached(KILL_SCRIPT, run)
     .on('error', () => undefined)
     .unref();
 }

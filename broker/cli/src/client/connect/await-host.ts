@@ -18,7 +18,7 @@ const DIAL_EVERY_MS = 100;
 
 /** Connects to the host's broker, and waits for one that is starting or restarting. @throws CommandError */
 export async function awaitHost(
-  options: AskOptions,
+  options: AskOptions & { readonly ownsSteps?: boolean },
   command: string,
   onEvent?: ClientOptions['onEvent'],
 ): Promise<BrokerClient> {
@@ -28,6 +28,7 @@ export async function awaitHost(
     timedWait: options.waitLimit !== undefined,
     passiveWait: true,
     shellPid: parentShell(),
+    ownsSteps: options.ownsSteps,
   };
   const { waitLimit } = options;
   const settings = { ...nested, ...(onEvent && { onEvent }) };

@@ -81,7 +81,7 @@ export function stepOf({ step }: StepFlag): Step | undefined {
  * @throws CommandError, also for a step whose name is too long, after reporting it as missing
  */
 export async function openJobHost(options: PathOptions & StepFlag): Promise<BrokerClient> {
-  const client = await awaitHost({ ...withJobHost(options), wait: true }, 'run');
+  const client = await awaitHost({ ...withJobHost(options), wait: true, ownsSteps: true }, 'run');
   const error = longNameError(options);
   if (error === undefined) return client;
   await client.cancel(randomBytes(16).toString('hex'), { undelivered: true }).catch(() => undefined);

@@ -1,42 +1,96 @@
 /**
- * Cancels a step on SIGINT or SIGTERM before this process exits, so that the signal stops the step's program as if the
- * script had run it directly. A step that kept running could succeed although the script's trap has removed some of its
- * files, or could overwrite what the script's next command has written.
+ * Makes a step's command end as its program would if the script had run that program directly.
+ *
+ * At SIGINT, SIGTERM or SIGHUP it cancels the step, and exits only after the step's program, which could otherwise
+ * overwrite what the script's next command writes. If the script itself is being ended, the command exits soon instead,
+ * because a shell runs its trap only afterwards. It then must not exit before the script has got its signal, because
+ * the script would go on, or exit without its trap. The broker handles the command's death.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import type { BrokerClient } from '@reelhost/sdk';
+import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { endingSince } from '@reelhost/daemon/output/ending-marker';
+import { outputDirOf } from '@reelhost/daemon/output/pieces';
+import { type BrokerClient, BrokerError, type JobHandle, type JobOutcome } from '@reelhost/sdk';
+import { enclosingJob } from '../caller/enclosing-job.js';
+import { lacksCurrentRelease } from '../connect/older-host.js';
 
 /**
- * The longest wait for the reply to a cancel, since the broker may be unavailable. A script that is being stopped has
- * 2 s to exit, and this is half of that.
+ * The longest wait for the reply to a cancel once the script is being ended, since the broker may be unavailable. A
+ * forced stop gives a script 2 s to exit, and this is half of that.
  */
 const STOP_WITHIN_MS = 1_000;
-/**
- * The longest wait for a cancelled step's program to exit. It is short, because the script's signal trap runs only
- * afterwards, and the script may have just 2 s to exit.
- */
+/** How long each cancel request waits for the step's program to exit. A script that is being ended waits for one. */
 const EXIT_WITHIN_MS = 250;
+const POLL_MS = 50;
+/** The longest wait for the signal that ends the script. It is reached only if the script's executor hangs. */
+const SIGNAL_WITHIN_MS = 30_000;
 
 export class StepSignals {
   #jobId = '';
+  #isCancelled = false;
   #stopped: Promise<void> | undefined;
+  readonly #script = enclosingJob() ?? '';
+  readonly #signals: readonly NodeJS.Signals[];
 
-  constructor(private readonly client: BrokerClient) {}
+  constructor(private readonly client: BrokerClient) {
+    this.#signals = this.#isOldHost ? ['SIGINT', 'SIGTERM'] : ['SIGINT', 'SIGTERM', 'SIGHUP'];
+  }
+
+  /** A host of the previous release does not say whether the script is being ended, so the command waits only briefly. */
+  get #isOldHost(): boolean {
+    return lacksCurrentRelease(this.client.terms.brokerVersion ?? '');
+  }
 
   /**
-   * Makes SIGINT and SIGTERM cancel this job. Call it in the same turn of the event loop as `enqueue`. Any earlier, the
-   * cancel could be sent before the request; any later, the step could already be running when a signal arrives. Call
-   * it again if the reply to `enqueue` names the job of an earlier attempt.
+   * Makes the signals cancel this job. Call it in the same turn of the event loop as `enqueue`. Any earlier, the
+   * cancel could be sent before the request; any later, the step could already be running when a signal arrives.
    */
   cover(jobId: string): void {
-    if (this.#jobId === '') process.on('SIGINT', this.#onSignal).on('SIGTERM', this.#onSignal);
+    if (this.#jobId === '') for (const signal of this.#signals) process.on(signal, this.#onSignal);
     this.#jobId = jobId;
   }
 
-  /** Removes the signal handlers. If a signal has already arrived, the process ends before this resolves. */
-  async release(): Promise<void> {
+  /** Follows the job that the reply to `enqueue` has named, which may be that of an earlier attempt. */
+  follow({ jobId, outcome }: JobHandle): void {
+    this.#jobId = jobId;
+    const onOutcome = ({ state }: JobOutcome): void => {
+      this.#isCancelled = state === 'cancelled';
+    };
+    outcome.then(onOutcome, () => undefined);
+  }
+
+  /**
+   * Waits until this command may exit, and removes the signal handlers. If a signal arrives first, the process ends
+   * before this resolves.
+   * @param error why the step could not be requested
+   */
+  async release(error?: unknown): Promise<void> {
+    if ((await this.#isCancelledByEnd()) || (await this.#isRefusedByEnd(error))) await this.#awaitSignal();
     await this.#stopped;
     this.#stopListening();
+  }
+
+  /**
+   * Waits for the program of a step that someone else has cancelled, because the outcome comes before its end. Returns
+   * whether the script is being ended, by an executor that will signal this process too.
+   */
+  async #isCancelledByEnd(): Promise<boolean> {
+    if (!this.#isCancelled || this.#stopped !== undefined || this.#isOldHost) return false;
+    const isInTree = Boolean(process.env['REELHOST_JOB_STATE_DIR'] || process.env['REELHOST_OWNER']);
+    return (await this.#awaitProgram()) === 'scriptEnds' && isInTree;
+  }
+
+  /** Whether the broker has refused the step because the command executor is about to end the script, or has begun to. */
+  async #isRefusedByEnd(error: unknown): Promise<boolean> {
+    if (!(error instanceof BrokerError) || error.details.reason !== 'parent') return false;
+    if (this.#isOldHost || !process.env['REELHOST_JOB_STATE_DIR']) return false;
+    const script = await this.client.status(this.#script).catch(() => undefined);
+    return script !== undefined && script.state !== 'completed' && script.state !== 'discarded';
+  }
+
+  /** Waits for the signal that ends the script. A command that a trap has started after that signal gets none. */
+  async #awaitSignal(): Promise<void> {
+    if ((this.#endingSince() ?? Number.POSITIVE_INFINITY) > performance.timeOrigin) await wait(SIGNAL_WITHIN_MS);
   }
 
   readonly #onSignal = (signal: NodeJS.Signals): void => {
@@ -44,14 +98,32 @@ export class StepSignals {
   };
 
   async #stop(signal: NodeJS.Signals): Promise<void> {
-    // Ignore errors, because the broker refuses to cancel a step that has ended, and may be unavailable.
-    const cancelled = this.client.cancel(this.#jobId, { waitMs: EXIT_WITHIN_MS }).catch(() => undefined);
-    await Promise.race([cancelled, wait(STOP_WITHIN_MS)]);
+    await Promise.race([this.#awaitProgram(), this.#awaitMarker().then(() => wait(STOP_WITHIN_MS))]);
     this.#stopListening();
     process.kill(process.pid, signal);
   }
 
+  /** Cancels the step, and waits until its program has ended or the script is being ended. */
+  async #awaitProgram(): Promise<'scriptEnds' | 'over'> {
+    for (; ; await wait(POLL_MS)) {
+      // An error ends the wait. Either the step has ended by itself, or the host is gone.
+      const reply = await this.client.cancel(this.#jobId, { waitMs: EXIT_WITHIN_MS }).catch(() => undefined);
+      if (reply?.parentEnding === true) return 'scriptEnds';
+      if (reply?.stopped !== false || this.#isOldHost) return 'over';
+    }
+  }
+
+  /** Waits until the script's executor has marked that it is ending the script. */
+  async #awaitMarker(): Promise<void> {
+    while (!this.#isOldHost && this.#endingSince() === undefined) await wait(POLL_MS);
+  }
+
+  #endingSince(): number | undefined {
+    const stateDir = stateDirOf(this.client.terms);
+    return stateDir === undefined ? undefined : endingSince(outputDirOf(stateDir), this.#script);
+  }
+
   #stopListening(): void {
-    process.off('SIGINT', this.#onSignal).off('SIGTERM', this.#onSignal);
+    for (const signal of this.#signals) process.off(signal, this.#onSignal);
   }
 }

@@ -8,11 +8,13 @@ import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
 import {
   type ContainerRun,
   containerRunOf,
+  killContainer,
   startStopTimeout,
   stopContainer,
 } from '@reelhost/daemon/process/container-run';
 import { SAVE_MS } from '@reelhost/protocol/internal';
 import type { TaskContext } from '@reelhost/sdk';
+import { onKillOrder } from '@reelhost/sdk/internal';
 import type { ChildOutcome } from '@reelhost/session-ops/process/child';
 import type { Launch } from './launch.js';
 import { CLIENT_MS } from './save-time.js';
@@ -46,6 +48,7 @@ export async function withContainer<Outcome extends ChildOutcome>(
   detach.signal.addEventListener('abort', () => startStopTimeout(early));
   onAbort();
   for (const signal of [job.signal, taskStopping]) signal?.addEventListener('abort', onAbort);
+  const endKillOrder = onKillOrder(job.signal, () => killContainer(container));
   try {
     await stopEarlier(early, job, progress, detach.signal);
     const outcome = await run(container.argv, detach.signal);
@@ -59,6 +62,7 @@ export async function withContainer<Outcome extends ChildOutcome>(
     if (warning !== undefined && !isOrderlyStop) job.log.warn(`the job has ended, but ${warning}`);
     return outcome;
   } finally {
+    endKillOrder();
     for (const signal of [job.signal, taskStopping]) signal?.removeEventListener('abort', onAbort);
   }
 }

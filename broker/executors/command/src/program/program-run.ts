@@ -12,6 +12,7 @@ import { withContainer } from './job-container.js';
 import type { Launch } from './launch.js';
 import type { PipePool } from './output-pipes.js';
 import { awaitEarlierSave, FORCED_SAVE_MS, leftoverMsOf, noteProgram, saveMsOf } from './save-time.js';
+import { announceEnding } from './script-ending.js';
 import { NO_DIRECTORY, startCommand, startFailure } from './start-command.js';
 import { openStdin } from './stdin.js';
 import type { StopSignal } from './stop-signal.js';
@@ -108,6 +109,7 @@ async function runProcess(
   // Merged output uses a single pipe, because only that keeps the order of the program's writes to its two streams.
   const pipeReaders = launch.mergeOutput === true ? [onStderr] : [readers.onStdout, onStderr];
   const [stdout, stderr] = await host.pipes.open(pipeReaders, job.log.warn, job.mustWait);
+  const ending = announceEnding(host, job);
   const request: ChildRequest = {
     onStdout: readers.onStdout,
     onStderr,
@@ -145,6 +147,7 @@ async function runProcess(
         leftoversSince ??= Date.now();
       },
       onOverdue() {
+        ending.mark();
         signalled = Date.now();
       },
     },
@@ -154,8 +157,12 @@ async function runProcess(
         yieldToOthers(pid, priority, isNiced, oomScore === undefined);
         yieldSessions([pid], priority);
       }
-      endWatch = watch?.(tree, () => stop('bound'));
+      endWatch = watch?.(tree, () => {
+        ending.mark();
+        stop('bound');
+      });
       endStopSignal = host.stopSignal?.register(pid, tree, (signal) => {
+        ending.mark();
         hasStopSignal = true;
         // Register the program with the guard again, this time without `terminatesAtCrash`. The program is now saving
         // its work, and a SIGTERM after a crash of this process could interrupt that.
@@ -176,6 +183,7 @@ async function runProcess(
   };
   const child = await runChild(request, host.guardian);
   const outcome = unwrap !== undefined && child.kind === 'ended' ? unwrap(child) : child;
+  ending.close();
   endSave?.();
   endWatch?.();
   endStopSignal?.();

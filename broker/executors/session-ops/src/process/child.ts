@@ -6,14 +6,15 @@
  * get their grace period, if any → the rest of the process tree is killed → the pipes are drained, at most DRAIN_MS →
  * outcome. A run ends with `exit` and not with `close`, because a grandchild may hold the pipe open.
  *
- * An abort or a time limit sends SIGTERM to the tree, and SIGKILL after KILL_AFTER_MS. A limit violation sends SIGKILL
- * at once, also during that time. The outcome comes when the tree is gone.
+ * An abort or a time limit sends SIGTERM to the tree, and SIGKILL after KILL_AFTER_MS. A limit violation or the
+ * broker's order to kill the job sends SIGKILL at once, also during that time. The outcome comes when the tree is gone.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { constants } from 'node:os';
 import type { Duplex, Readable, Writable } from 'node:stream';
 import { awakeClock } from '@reelhost/protocol/internal';
+import { onKillOrder } from '@reelhost/sdk/internal';
 import { isTakenDown, SANDBOX_FDS, type SandboxLink } from '../sandbox/sandbox-link.js';
 import type { Guardian } from './guardian.js';
 import { coversFrom } from './inherited-files.js';
@@ -179,6 +180,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   };
   const onAbort = (): void => stop('aborted');
   request.signal?.addEventListener('abort', onAbort, { once: true });
+  const endKillOrder = request.signal && onKillOrder(request.signal, () => deadline.killNow());
   const endLimit = request.timeoutMs ? limitTime(tree, request.timeoutMs, () => stop('timeout')) : undefined;
   const exit = new Promise<{ code: number | null; signal: NodeJS.Signals | null }>((resolve) => {
     child.once('exit', (code, signal) => resolve({ code, signal }));
@@ -211,6 +213,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
     );
   const durationMs = Math.round(awakeClock.now() - startedAt);
   deadline.cancel();
+  endKillOrder?.();
   endLimit?.();
   request.signal?.removeEventListener('abort', onAbort);
   if (stopped !== null)

@@ -1,0 +1,114 @@
+/**
+ * Ends a step with its owner, which is the process that requested it with `owns_steps`. The script takes the death of
+ * that process for the step's end, and may start a fallback whose files the step would overwrite.
+ *
+ * A closed connection proves no death, because the owner may be suspended or reconnecting. So the broker polls the
+ * process while it is disconnected, and after its own restart. If the script is being ended too, no fallback follows,
+ * and the step keeps its time to save.
+ */
+
+import type { Hello } from '@reelhost/protocol';
+import { abortSteps, stepInterruption } from '../dispatch/settlement.js';
+import { executionOf, stopExecution } from '../jobs/executions.js';
+import { findJob } from '../lookup.js';
+import type { Hold } from '../model/hold.js';
+import type { HostProcess } from '../model/identity.js';
+import { isFinal, type Job } from '../model/job.js';
+import type { Peer } from '../model/peer.js';
+import type { StepOwner } from '../model/step-record.js';
+import { after, type Core, isDead, log } from '../state.js';
+import { belongsTo, executionsWithin } from './step-records.js';
+
+/** The first poll comes quickly, because a dying process closes its socket only a moment before it is gone. */
+const FIRST_POLL_MS = 2;
+const MAX_POLL_MS = 100;
+
+const keyOf = ({ pid, mark }: HostProcess): string => `${pid}:${mark}`;
+
+/** Handles a `hello` with `owns_steps`. */
+export function ownerConnected(core: Core, peer: Peer, { pid, pid_namespace: namespace }: Hello): void {
+  peer.stepOwner = (pid === undefined ? null : core.world.processes.find(pid, namespace ?? null)) ?? undefined;
+  if (peer.stepOwner !== undefined) core.stepOwners.get(keyOf(peer.stepOwner))?.timer?.cancel();
+}
+
+/** Registers a step with its owner, if it has one. */
+export function addOwnedStep(core: Core, { id, step }: Job): void {
+  if (step?.owner === undefined) return;
+  const owner = core.stepOwners.get(keyOf(step.owner)) ?? { process: step.owner, stepIds: new Set(), timer: null };
+  core.stepOwners.set(keyOf(step.owner), owner);
+  owner.stepIds.add(id);
+}
+
+/** Handles the end of any connection. */
+export function ownerDisconnected(core: Core, { stepOwner }: Peer): void {
+  const owner = stepOwner && core.stepOwners.get(keyOf(stepOwner));
+  if (owner !== undefined) poll(core, owner);
+}
+
+/** Checks the owners of all steps that may still run. Call it after the broker has restored its state. */
+export function restoreOwners(core: Core): void {
+  const stopping = [...core.holds.values()].flatMap(({ jobId }) => knownJob(core, jobId) ?? []);
+  for (const job of [...core.jobs.values(), ...stopping]) addOwnedStep(core, job);
+  for (const owner of core.stepOwners.values()) poll(core, owner);
+}
+
+/** Checks the owners of a job's unfinished steps now, because the job's report may overtake their closed connections. */
+export function checkOwners(core: Core, { steps }: Job): void {
+  for (const job of [...(steps ?? [])]) {
+    const owner = job.step?.owner;
+    if (owner !== undefined && !core.world.processes.isRunning(owner)) endOrphan(core, job);
+  }
+}
+
+/** Whether a job's attempt is over or being ended, as by a cancel, a timeout, or a stop or the death of its executor. */
+export function isAttemptEnding(core: Core, id: string): boolean {
+  const job = core.jobs.get(id);
+  const execution = job === undefined ? null : executionOf(core, job);
+  if (execution?.phase !== 'running') return true;
+  return isDead(core, execution.pid, execution.terms.mark) || core.world.hasEndingMarker(id);
+}
+
+function poll(core: Core, owner: StepOwner, delayMs = FIRST_POLL_MS): void {
+  owner.timer?.cancel();
+  const steps = [...owner.stepIds].flatMap((id) => knownJob(core, id) ?? []).filter((job) => mayRun(core, job));
+  if (steps.length > 0 && core.world.processes.isRunning(owner.process)) {
+    owner.timer = after(core, delayMs, () => poll(core, owner, Math.min(2 * delayMs, MAX_POLL_MS)));
+    return;
+  }
+  core.stepOwners.delete(keyOf(owner.process));
+  for (const job of steps) endOrphan(core, job);
+}
+
+function mayRun(core: Core, job: Job): boolean {
+  return !isFinal(job.state) || (job.state === 'cancelled' && holdsWithin(core, job).length > 0);
+}
+
+/** Ends a step whose owner has died, with the steps nested in it. */
+function endOrphan(core: Core, job: Job): void {
+  const kills = !isAttemptEnding(core, job.step?.parent ?? '');
+  // Send the kill before the cancel, so that no handler of SIGTERM gets to write anything.
+  if (kills) {
+    log(core, 'info', 'job.log', { jobId: job.id, msg: "killing the step, because the step's command has died" });
+    for (const execution of executionsWithin(core, job))
+      if (execution.terms.hasOutcome !== true) stopExecution(core, execution, 'cancel', true);
+  }
+  if (!isFinal(job.state)) abortSteps(core, [job], stepInterruption('its command has died'));
+  for (const hold of kills ? holdsWithin(core, job) : []) {
+    hold.isKilled = true;
+    const connection = [...core.peers.values()].find((peer) => peer === hold.connection) ?? null;
+    stopExecution(core, { connection, executionId: hold.run.executionId }, 'cancel', true);
+  }
+}
+
+/** The holds of the executions of a step and its nested steps that may still run and have reported no outcome. */
+function holdsWithin(core: Core, whole: Job): Hold[] {
+  return [...core.holds.values()].filter(({ jobId, run: { terms } }) => {
+    const job = terms.parent === undefined || terms.hasOutcome ? undefined : knownJob(core, jobId);
+    return job !== undefined && belongsTo(job, whole);
+  });
+}
+
+function knownJob(core: Core, id: string): Job | undefined {
+  const job = findJob(core, id);
+  return job === null || job === 'expired' ? undefined : job;
+}
