@@ -5,7 +5,8 @@ import { NOT_TESTS, TEST_SETTINGS } from './test-settings.ts';
 
 /** Files that take 40 seconds or more in CI. They start first, so that none is left to run alone at the end. */
 const SLOW = `
-  bencher/commands benchmark-endings benchmark-jobs chunk-recipe chunks chunks-crashes chunks-resume clock-changes
+  bencher/commands benchmark-endings benchmark-jobs cancel-wait
+  chunk-recipe chunks chunks-crashes chunks-resume clock-changes
   command-line compile container-faults
   crash-matrix death-stages demo deploy-compose disk-faults disks drained-script engine-encode
   engine-fleet engine-restart engine-restarts engine-round escape executor-limits file-systems fleet-day fleet-guide
@@ -15,7 +16,8 @@ const SLOW = `
   nested-work only-desktop/standby outputs own-executor own-executors owner-pause packed-install pairing parity
   pause-now paused-workflow pid-namespaces power-cuts preset-results presets programs python race
   random-host/random-host random-pauses random-watch real-ffmpeg real-media reelbolt-media/corpus reelbolt/source-cache
-  remotion remotion-own-project render-farm replica-deaths residents runner sandbox-corpus script-steps session-move
+  remotion remotion-own-project render-farm replica-deaths residents runner sandbox-corpus save-time script-steps
+  session-move
   shared-socket-owner slow-disk slow-line slow-start slow-upload soak soak-sizes step-replay step-small-disk
   submit-step switchover task-sandbox tasks submit/guide upgrade waiting workflow workspace-session wrappers`
   .trim()

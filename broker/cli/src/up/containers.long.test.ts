@@ -61,7 +61,7 @@ describe.runIf(requires('container-engine', 'program:docker', 'python')).concurr
     expect(shown).not.toContain('started-by');
   });
 
-  test('without --stop-timeout has 15 s to save when the host stops', async ({ owner }) => {
+  test('without --stop-timeout has 30 s to save when the host stops', async ({ owner }) => {
     await owner.up('');
     await owner.ok('submit', '--', ...owner.command('job', 0).filter((word) => !word.startsWith('--stop-timeout')));
     await owner.sees('started');
@@ -69,7 +69,7 @@ describe.runIf(requires('container-engine', 'program:docker', 'python')).concurr
     const stoppedAt = performance.now();
     await owner.ok('stop', '--now');
     expect((await exited).out.trim()).toBe('137');
-    expect(performance.now() - stoppedAt).toBeGreaterThan(15_000);
+    expect(performance.now() - stoppedAt).toBeGreaterThan(30_000);
   });
 
   test('is asked to stop after a crash of the command executor', async ({ owner }) => {
