@@ -13,6 +13,7 @@ import type {
   GuestStatusFile,
 } from '@reelhost/daemon/contracts/host-files';
 import type { FinishedFile, LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
+import type { KeepOrder, KeepReport } from '@reelhost/daemon/contracts/watched-job';
 import type { HostPolicy } from '@reelhost/protocol';
 import type { Lane } from '../bridge/gateway/src/core/routing.js';
 import type { JobNames } from '../bridge/src/core/work.js';
@@ -81,6 +82,8 @@ export interface StoredTypes {
 
   'watch/state': StoredLine;
   'watch/names': Claim;
+  'watch/job-order': KeepOrder;
+  'watch/job-report': KeepReport;
 
   'orders/run': LocalRunOrder;
   'orders/finished': FinishedFile;

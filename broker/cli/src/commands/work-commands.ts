@@ -68,7 +68,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
       'record the files as done, run nothing and exit; with only a folder, for each [[watch]] of it',
     )
     .option('--dry-run', 'with --mark-done: list the files and mark none')
-    .option('--no-backup', 'keep no backup of the old result when a file name returns')
+    .option('--no-backup', 'keep no copy of a result that a job replaces')
     .option('--at-once <number>', 'how many files to process at once', parseCount, 1)
     .option('--settle <duration>', 'how long a file must stay unchanged (5s; network folders 60s)', parseDurationMs)
     .option('--json', 'print JSON lines; the default when the output is not a terminal')

@@ -2,11 +2,12 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { requires, Scope, TestFleet } from '@reelhost/fixtures/harness';
+import { WatchedJob } from '@reelhost/daemon/contracts/watched-job';
+import { copyBeforeJob, settleCopies } from '@reelhost/daemon/kept/task-copies';
+import { keptTexts, requires, Scope, TestFleet } from '@reelhost/fixtures/harness';
 import { preloadFfmpeg } from '@reelhost/fixtures/media';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { User } from '../../tests/user.js';
-import { backUpResults } from '../watch/task-backups.js';
 
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 120_000 });
 const programs = new Scope();
@@ -169,15 +170,20 @@ for (const [sandbox, needs] of Object.entries(SANDBOXES)) {
       expect(framesOf(user.at(disk, 'passes.mp4'))).toBe(FRAMES);
     });
 
-    it("copies a task's results on exFAT again only if they have changed, although it stores no ctime", async () => {
-      const backUp = async (script: string): Promise<number> => {
-        shell(user.at('exfat'), `mkdir -p results; ${script}; touch -d 2020-01-01 results/a.txt`);
-        return (await backUpResults(user.at('exfat/results/a'))).length;
-      };
-      const counts = [];
-      for (const script of ['echo 1 >results/a.txt', 'true', 'echo 2 >results/a.txt'])
-        counts.push(await backUp(script));
-      expect([counts, shell(user.at('exfat/results'), 'cat .a.txt.*')]).toEqual([[1, 0, 1], '1\n2\n']);
+    it("keeps a task's result on exFAT only if its bytes have changed, although its size and time have not", async () => {
+      const write = (text: string) =>
+        shell(user.at('exfat'), `mkdir -p results; echo ${text} >results/a.txt; touch -d 2020-01-01 results/a.txt`);
+      const out = { folder: user.at('exfat/results'), name: 'A', others: [] };
+      const order = { out, known: { results: [] }, hasLeft: true, keepsNothing: false };
+      write('1');
+      for (const [id, text] of ['2', '2', '3'].entries()) {
+        const job = new WatchedJob(user.dir, String(id));
+        job.writeOrder(order);
+        await copyBeforeJob(job, order);
+        write(text);
+        await settleCopies(job, order);
+      }
+      expect(keptTexts(out.folder)).toEqual({ 'lasting/a.txt.~1~': '1\n', 'lasting/a.txt.~2~': '2\n' });
     });
 
     it("finds a filter's default file on exFAT", async () => {

@@ -3,6 +3,7 @@
  *
  * A task that edits in place runs again on a file whose job has outlived the watch.
  */
+import { WatchedJob } from '@reelhost/daemon/contracts/watched-job';
 import type { JobOutcome } from '@reelhost/sdk';
 import { setAwaited } from '../client/state-dir/awaited-jobs.js';
 import { runningHost } from '../config/paths.js';
@@ -14,6 +15,7 @@ import { CurrentJobs } from './current-job.js';
 import { EncodeAttempts } from './encode-attempts.js';
 import type { FileIdentities } from './file-identities.js';
 import { isAsListed, SettleTracker, statFile, type WatchedFile } from './folder.js';
+import { jobsOf } from './identity.js';
 import { outdatedCheck } from './listing-age.js';
 import { type Edit, type Memo, triesBefore, type WatchMemory } from './memory.js';
 import type { OldResults } from './old-results.js';
@@ -23,6 +25,7 @@ import { Records } from './records.js';
 import { fingerprintsAfter, outputsOf, resultFingerprints } from './result-fingerprints.js';
 import { cpuWait, ScanPace } from './scan-pace.js';
 import type { Setup } from './setup.js';
+import { TaskKeeping } from './task-keeping.js';
 import { writtenNow } from './writers.js';
 
 export type Attempt = Omit<Memo, 'state'>;
@@ -53,6 +56,8 @@ export class Backlog {
   readonly tally = { done: 0, failed: 0, skipped: 0 };
   readonly oldResults: OldResults;
   readonly currentJobs: CurrentJobs;
+  /** Undefined for an encode, whose executor keeps what it replaces. */
+  readonly keeping: TaskKeeping | undefined;
   readonly #settleTracker: SettleTracker;
   readonly #stateDir: string;
   readonly #records: Records;
@@ -86,7 +91,10 @@ export class Backlog {
     this.#identities = this.#records.identities;
     this.oldResults = this.#records.oldResults;
     this.#encodes = new EncodeAttempts(setup, this.#memory);
-    this.currentJobs = new CurrentJobs(setup, this.#memory, this.oldResults, this.#stateDir);
+    const { outNames } = this.#records;
+    this.keeping =
+      options.task === undefined ? undefined : new TaskKeeping(setup, this.#memory, outNames, this.#stateDir);
+    this.currentJobs = new CurrentJobs(setup, this.#memory, this.keeping, this.#stateDir);
     this.oldResults.noteStart();
   }
 
@@ -158,10 +166,12 @@ export class Backlog {
   #acceptOwnEdit(file: WatchedFile): boolean {
     const memo = this.#memory.of(file.name);
     if (memo?.edit === undefined || memo.state === 'again') return false;
-    const { job, identity, isOwn } = memo.edit;
+    const { job, identity, isOwn, copy } = memo.edit;
     if (identity !== this.#identities.of(file) || !(isOwn || this.#memory.editsInPlace)) return false;
     // Warn before storing the outcome, so that a crash in between cannot lose the warning.
-    this.setup.reporter.report({ event: 'warning', file: file.name, job, message: OWN_EDIT });
+    const message =
+      copy === undefined ? OWN_EDIT : `${OWN_EDIT}; as it was before its second run, it is kept as ${copy}`;
+    this.setup.reporter.report({ event: 'warning', file: file.name, job, message });
     this.#memory.add({ ...memo, identity, attempt: 0, firstAttempt: 0 });
     this.#dropIfSettled(file.name);
     return true;
@@ -171,7 +181,7 @@ export class Backlog {
    * Returns an `Edit` if the file has changed while its job ran. A single change may come from a person, so the task is
    * held responsible only once a file has changed during several successive jobs.
    */
-  #editDuring(job: string, { name, identity: before }: Attempt): Edit | undefined {
+  #editDuring(job: string, { name, identity: before }: Attempt, inputCopy: string | undefined): Edit | undefined {
     const file = statFile(this.setup.folder, name);
     const identity = file && this.#identities.of(file);
     if (identity === undefined || identity === before) return undefined;
@@ -179,7 +189,8 @@ export class Backlog {
     const count = last?.identity === before ? (last.count ?? 1) + 1 : 1;
     const limit = SUSPICIOUS_CHANGES[this.setup.feed.overwrites ? 'withOut' : 'withoutOut'];
     const isOwn = this.#memory.editsInPlace || count >= limit;
-    return { job, identity, count, isOwn, isUnusual: this.#memory.hasLeftAlone };
+    const copy = (count > 1 ? last?.copy : undefined) ?? inputCopy;
+    return { job, identity, count, isOwn, isUnusual: this.#memory.hasLeftAlone, copy };
   }
 
   #putBack({ name }: WatchedFile): void {
@@ -239,7 +250,7 @@ export class Backlog {
     const ofVersion: Partial<Memo> = known?.identity === identity ? known : {};
     const { attempt = 0, firstAttempt, supersededUpTo, diskErrors, shortages, wasDone, displaces } = ofVersion;
     const history = { attempt, firstAttempt, supersededUpTo, diskErrors, shortages, wasDone, displaces };
-    const fingerprints = { results: known?.results ?? [], inherited: known?.inherited };
+    const fingerprints = { results: known?.results ?? [], inherited: known?.inherited, madeDuring: known?.madeDuring };
     return { name, identity, birth, inode, mark, begunAt: Date.now(), ...history, ...fingerprints };
   }
 
@@ -257,13 +268,20 @@ export class Backlog {
     setAwaited(this.#stateDir, job, false);
   }
 
-  /** Stores and reports the job's outcome. @param mayEdit whether the job was able to change its file */
-  record(memo: Attempt, job: string, outcome: JobOutcome, mayEdit = false): void {
+  /**
+   * Stores and reports the job's outcome.
+   * @param mayEdit whether the job was able to change its file
+   * @param inputCopy the path of the file's copy from before the job
+   */
+  record(memo: Attempt, job: string, outcome: JobOutcome, mayEdit = false, inputCopy?: string): void {
     // Clear any retry delay for this version of the file. It would otherwise apply again if the file is changed and
     // later restored to this version.
     this.#cooldowns.delete(memo.identity);
-    this.#remember({ ...memo, edit: mayEdit ? this.#editDuring(job, memo) : undefined }, job, outcome);
+    this.#remember({ ...memo, edit: mayEdit ? this.#editDuring(job, memo, inputCopy) : undefined }, job, outcome);
     setAwaited(this.#stateDir, job, false);
+    // The order of a failed job stays for `reelhost retry`, until `CurrentJobs` records the next version's job.
+    if (this.keeping !== undefined && (outcome.state === 'completed' || !this.setup.feed.overwrites))
+      for (const id of jobsOf(memo)) new WatchedJob(this.#stateDir, id).remove();
     this.#dropIfSettled(memo.name);
   }
 

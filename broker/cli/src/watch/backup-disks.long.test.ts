@@ -1,12 +1,13 @@
 /** The backups of a watched task on a disk that fails, and on a mount of rclone. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { FaultyDisk, requires, Scope, until } from '@reelhost/fixtures/harness';
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { WatchedJob } from '@reelhost/daemon/contracts/watched-job';
+import { copyBeforeJob } from '@reelhost/daemon/kept/task-copies';
+import { FaultyDisk, keptTexts, requires, Scope, until } from '@reelhost/fixtures/harness';
 import { afterEach, describe, expect, test } from 'vitest';
 import { statFile } from './folder.js';
 import { OldResults } from './old-results.js';
-import { backUpResults } from './task-backups.js';
 
 const scope = new Scope();
 afterEach(() => scope.close());
@@ -16,13 +17,21 @@ function writeResult(folder: string) {
   writeFileSync(`${folder}/done/a/page`, 'old');
 }
 
+async function backUpResults(disk: string) {
+  const out = { folder: `${disk}/done`, name: 'a', others: [] };
+  const order = { out, known: { results: [] }, hasLeft: true, keepsNothing: false };
+  await copyBeforeJob(new WatchedJob(await scope.tempDir(), 'job'), order);
+}
+
+const COPIES = { 'lasting/a/page.~1~': 'old' };
+
 describe.runIf(requires('faulty-disk'))("a folder's backup", { timeout: 60_000 }, () => {
   test('is complete or fails, whichever stat call on the results fails', async () => {
     const disk = await FaultyDisk.mount(scope);
     const injections = await disk.failEach({ call: 'getattr', path: /^done(?:$|\/a)/ }, async () => {
       writeResult(disk.backing);
-      await backUpResults(`${disk.dir}/done/a`).then(
-        () => expect(readFileSync(`${disk.backing}/done/.a.~1~/page.~1~`, 'utf8')).toBe('old'),
+      await backUpResults(disk.dir).then(
+        () => expect(keptTexts(`${disk.backing}/done`)).toEqual(COPIES),
         (error) => expect(error.code).toBe('EIO'),
       );
       rmSync(`${disk.backing}/done`, { recursive: true });
@@ -47,12 +56,13 @@ describe.runIf(requires('faulty-disk'))("a folder's backup", { timeout: 60_000 }
     expect(results.needBackup('a.mp4')).toBe(true);
   });
 
-  test('fails and leaves nothing if every rename is refused', async () => {
+  test('fails and leaves no file if the copy cannot be written', async () => {
     const disk = await FaultyDisk.mount(scope);
     writeResult(disk.backing);
-    await disk.fail({ call: 'rename', lasting: true, error: 'EEXIST' });
-    await expect(backUpResults(`${disk.dir}/done/a`)).rejects.toMatchObject({ code: 'EEXIST' });
-    expect(readdirSync(`${disk.backing}/done`)).toEqual(['a']);
+    await disk.fail({ call: 'write', lasting: true });
+    await expect(backUpResults(disk.dir)).rejects.toMatchObject({ code: 'EIO' });
+    const entries = readdirSync(`${disk.backing}/done`, { recursive: true, withFileTypes: true });
+    expect(entries.filter((entry) => entry.isFile()).map(({ name }) => name)).toEqual(['page']);
   });
 
   test.runIf(requires('program:rclone'))('is made once on a mount of rclone', async () => {
@@ -68,9 +78,9 @@ describe.runIf(requires('faulty-disk'))("a folder's backup", { timeout: 60_000 }
     });
     await until(() => existsSync(`${mount}/done`));
 
-    expect(await backUpResults(`${mount}/done/a`)).toEqual([`${mount}/done/.a.~1~`]);
-    expect(readdirSync(`${mount}/done`).sort()).toEqual(['.a.~1~', 'a']);
-    // rclone uploads a file some seconds after it is closed, and so after its folder has got its name.
-    await until(() => readFileSync(`${remote}/done/.a.~1~/page.~1~`, 'utf8') === 'old');
+    await backUpResults(mount);
+    expect(keptTexts(`${mount}/done`)).toEqual(COPIES);
+    // rclone uploads a file some seconds after it is closed, and so after it has got its name.
+    await until(() => Object.values(keptTexts(`${remote}/done`)).join() === 'old');
   });
 });

@@ -10,10 +10,10 @@ import { expect, it } from 'vitest';
 import { dir } from '../../tests/host.js';
 import { setAwaited } from '../client/state-dir/awaited-jobs.js';
 import { Backlog } from './backlog.js';
-import { CurrentJobs, UnrecordedJobError } from './current-job.js';
+import { CurrentJobs } from './current-job.js';
 import { statFile } from './folder.js';
 import { jobIdOf } from './identity.js';
-import { WatchMemory } from './memory.js';
+import { UnrecordedJobError, WatchMemory } from './memory.js';
 import { OldResults } from './old-results.js';
 
 const [OLD_0, OLD_1, NEW_0] = [jobIdOf('old', 0), jobIdOf('old', 1), jobIdOf('new', 0)];
@@ -55,7 +55,7 @@ function takeOver({ last, next, jobs, stored, noted = {}, task, outputs = [], me
   const oldResults = new OldResults(setup, memory, undefined, ({ identity }) => identity);
   meanwhile?.({ memory, oldResults, file });
   const broker = brokerWith({ [OLD_0]: job(200), ...jobs }, outputs);
-  return new CurrentJobs(setup, memory, oldResults, dir).takeOver(broker, { ...NEXT, ...next });
+  return new CurrentJobs(setup, memory, undefined, dir).takeOver(broker, { ...NEXT, ...next });
 }
 
 const RUNNING = { [OLD_0]: job(200, 'executing') };
@@ -121,11 +121,11 @@ it.each([
     { jobs: { [NEW_0]: REMOVED }, meanwhile: () => setAwaited(dir, NEW_0, true) },
     { attempt: 0 },
   ],
-  ['a file that returns after its name had gone keeps its job', { jobs: RESTORED, meanwhile: seeGo }, { attempt: 0 }],
+  ['a file that returns after its name had gone gets a new job', { jobs: RESTORED, meanwhile: seeGo }, { attempt: 1 }],
   [
-    'a file that returned while no watch ran keeps its job',
+    'a file that returned while no watch ran gets a new job',
     { last: FAILED, jobs: RESTORED, meanwhile: findExchanged },
-    { attempt: 0 },
+    { attempt: 1 },
   ],
 
   ['a new file that is renamed into place makes no backup', { next: { inode: '2' } }, { displaces: undefined }],

@@ -11,16 +11,15 @@
  */
 
 import { readOutputMarks } from '@reelhost/daemon/contracts/output-marks';
-import { fileErrorMessage } from '@reelhost/protocol/internal';
+import { WatchedJob } from '@reelhost/daemon/contracts/watched-job';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
 import { codeOf, inspect } from '../client/connect/connection.js';
 import { isAwaited, setAwaited } from '../client/state-dir/awaited-jobs.js';
-import { CommandError, ExitCode } from '../exit-codes.js';
-import { jobIdOf } from './identity.js';
-import type { Memo, WatchMemory } from './memory.js';
-import type { OldResults } from './old-results.js';
+import { jobIdOf, jobsOf } from './identity.js';
+import { type Memo, stateError, type WatchMemory } from './memory.js';
 import { resultFingerprints } from './result-fingerprints.js';
 import { knowsResults, type Setup } from './setup.js';
+import type { TaskKeeping } from './task-keeping.js';
 
 type Attempt = Omit<Memo, 'state'>;
 
@@ -33,20 +32,17 @@ interface KeptJob {
 const NS_PER_MS = 1e6;
 const ENDED = new Set(['completed', 'discarded', 'cancelled']);
 
-/** The watch's state file could not be read or written, so the job must not be submitted yet. */
-export class UnrecordedJobError extends CommandError {}
-
 export class CurrentJobs {
   constructor(
     private readonly setup: Setup,
     private readonly memory: WatchMemory,
-    private readonly oldResults: OldResults,
+    private readonly keeping: TaskKeeping | undefined,
     private readonly stateDir: string,
   ) {}
 
   /**
    * Prepares the attempt `next` from the earlier jobs for the same file name. It adds the fingerprints of their outputs
-   * and, if the file has changed, chooses the attempt number. It stores nothing, so the call is safe to repeat.
+   * and, if the file has changed, chooses the attempt number. The call is safe to repeat.
    * @returns the prepared attempt, or `waitFor` if a job for an earlier version of the file must end first
    * @throws UnrecordedJobError
    */
@@ -61,22 +57,23 @@ export class CurrentJobs {
     const results = new Set([...last.results, ...unseen.flatMap((id) => readOutputMarks(this.stateDir, id) ?? [])]);
     if (last.identity === next.identity) return { ...next, results: [...results], inherited };
     let { supersededUpTo = 0 } = last;
+    let ofTask: Attempt = last;
     for (const id of jobsOf(last)) {
       const job = await findJob(client, id);
       const kept = typeof job === 'string' ? undefined : job;
       if (kept !== undefined && !ENDED.has(kept.state)) return { waitFor: client.attach(id) };
       supersededUpTo = Math.max(supersededUpTo, kept?.createdAt ?? 0);
-      if (last.state !== 'done')
-        for (const fingerprint of await this.#missedFingerprints(client, id, kept)) results.add(fingerprint);
+      if (last.state === 'done') continue;
+      for (const fingerprint of await this.#missedFingerprints(client, id, kept)) results.add(fingerprint);
+      ofTask = (await this.keeping?.collect(client, ofTask, id))?.memo ?? ofTask;
     }
-    // Start at attempt 0 if the previous file with this name has left the folder, or was replaced while no watch ran. A
-    // file that comes back unchanged, as on a reinserted memory card, then finds its old job, if the broker still has
-    // it.
-    const attempt = this.oldResults.mayHaveGone(known) ? 0 : await this.#firstAttempt(client, next, supersededUpTo);
+    const attempt = await this.#firstAttempt(client, next, supersededUpTo);
     const isBackupPending = last.displaces === true && last.state !== 'done';
     const isMovedBack = attempt > 0 && !isSameFile(last, next) && !isFetchedAgain(last, next, supersededUpTo);
     const displaces = isBackupPending || isMovedBack ? true : undefined;
-    return { ...next, results: [...results], inherited, supersededUpTo, attempt, firstAttempt: attempt, displaces };
+    const history = { supersededUpTo, attempt, firstAttempt: attempt, displaces };
+    if (this.keeping === undefined) return { ...next, ...history, results: [...results], inherited };
+    return { ...next, ...history, results: ofTask.results, inherited: ofTask.inherited, madeDuring: ofTask.madeDuring };
   }
 
   /**
@@ -99,9 +96,12 @@ export class CurrentJobs {
       // Do not record a completed job as unfinished, because another watch may already have recorded its success.
       if (typeof job === 'string' || job.state !== 'completed') this.memory.add({ ...next, ...kept, state: 'again' });
     } catch (cause) {
-      throw this.#stateError('write', cause);
+      throw stateError(this.stateDir, 'write', cause);
     }
-    if (last !== undefined && !isSame) for (const id of jobsOf(last)) setAwaited(this.stateDir, id, false);
+    for (const id of last === undefined || isSame ? [] : jobsOf(last)) {
+      setAwaited(this.stateDir, id, false);
+      new WatchedJob(this.stateDir, id).remove();
+    }
   }
 
   /**
@@ -115,13 +115,8 @@ export class CurrentJobs {
       if (stored.identity === known.identity && stored.attempt > known.attempt) return stored;
       return { ...known, results: [...known.results, ...stored.results], inherited: stored.inherited };
     } catch (cause) {
-      throw this.#stateError('read', cause);
+      throw stateError(this.stateDir, 'read', cause);
     }
-  }
-
-  #stateError(access: 'read' | 'write', cause: unknown): UnrecordedJobError {
-    const problem = `cannot ${access} the watch's state in ${this.stateDir}: ${fileErrorMessage(cause)}`;
-    return new UnrecordedJobError(ExitCode.unhealthy, `${problem}; check that disk`, { cause });
   }
 
   /**
@@ -136,7 +131,7 @@ export class CurrentJobs {
   /**
    * Chooses the first attempt number for this version of the file, which determines the job id.
    *
-   * If the file was restored to an earlier version, the numbers of that version's old jobs are skipped, because their
+   * If an earlier version of the file has returned, the numbers of that version's old jobs are skipped, because their
    * outputs have been replaced since. A job created after the time `supersededUpTo` is reused instead, because a
    * concurrent watch has just submitted it.
    */
@@ -177,13 +172,6 @@ function isFetchedAgain(last: Attempt, next: Attempt, supersededUpTo: number): b
   const hasCreationTime = next.birth !== next.inode;
   if (last.begunAt === undefined || last.mark !== next.mark || !hasCreationTime) return false;
   return Number(next.birth) / NS_PER_MS > Math.max(supersededUpTo, last.begunAt);
-}
-
-/**
- * Returns the job ids of all attempts since the file last changed, because `reelhost retry` can requeue any of them.
- */
-function jobsOf({ identity, attempt, firstAttempt = 0 }: Attempt): string[] {
-  return Array.from({ length: attempt - firstAttempt + 1 }, (_, at) => jobIdOf(identity, firstAttempt + at));
 }
 
 async function findJob(client: BrokerClient, id: string): Promise<KeptJob | 'not_found' | 'job_expired'> {

@@ -7,7 +7,7 @@ import { unmountedReason } from '@reelhost/daemon/platform/mount-points';
 import { bytesOf, fitStem } from '@reelhost/media/internal';
 import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
-import { inspect } from '../client/connect/connection.js';
+import { inspect, requireCurrentRelease } from '../client/connect/connection.js';
 import { type HostChoice, openHost } from '../client/host/local-host.js';
 import { type JobFlags, jobOptions, submitter } from '../client/jobs/job-options.js';
 import { fillIn, findPreset, type PresetFlags, presetOrder } from '../config/presets.js';
@@ -28,6 +28,7 @@ export interface FeedFlags extends PresetFlags, JobFlags, HostChoice, Distributi
   readonly out?: string;
   readonly task?: string;
   readonly args?: string;
+  readonly backup?: boolean;
 }
 
 /** A completely written file, with the values that its job needs. */
@@ -40,11 +41,11 @@ export interface Arrival {
   readonly outName: string;
   /** The fingerprints of the outputs that earlier jobs made for this file name. An encode may overwrite those. */
   readonly results: readonly string[];
-  /** Whether the existing outputs need a backup, because they may come from another file that had this name. */
+  /** Whether the existing outputs need lasting copies, because they may come from another file that had this name. */
   readonly needsBackup: boolean;
   /**
-   * The fingerprints in `results` of outputs left by an earlier file with the same name. Those outputs need a backup
-   * even if `needsBackup` is false.
+   * The fingerprints in `results` of outputs left by an earlier file with the same name. Those outputs need lasting
+   * copies even if `needsBackup` is false.
    */
   readonly inherited?: readonly string[] | undefined;
 }
@@ -93,11 +94,23 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
     open: (signal) => openHost({ ...flags, signal, isWatch: true }, printNotice),
     async submit(client, { id, file: { path, mark, name }, out, outName, results, needsBackup, inherited }) {
       const argv = fillIn(template, path, join(out, dirname(outName), fitStem(basename(outName), suffix)));
-      const found = { path, mark, results, needsBackup, inherited, outFolder: out };
+      const keepsNothing = flags.backup === false;
+      const mustKeep = needsBackup || (!keepsNothing && !keepsEveryResult(client));
+      const found = { path, mark, results, needsBackup: mustKeep, keepsNothing, inherited, outFolder: out };
       const command = { argv, cwd: out, found, preset, ...damage, ...distribution };
       return submit(client, command, id, await jobOptions(client, { ...flags, name }));
     },
   };
+}
+
+/** The executor of a running 0.15.0 host keeps what it replaces only if `needsBackup` is set. */
+function keepsEveryResult(client: BrokerClient): boolean {
+  try {
+    requireCurrentRelease(client, 'a spare copy');
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 function templateOf(words: readonly string[], preset: string | undefined): readonly string[] {

@@ -58,16 +58,6 @@ export async function hasChangedStep(client: BrokerClient, id: string): Promise<
   return (await readStepViews(client, id)).some(({ changed }) => changed);
 }
 
-/**
- * Checks whether the job has already succeeded, for `Memo.wasDone`. Returns false only if the job does not exist. If it
- * exists but has not succeeded, the answer is undefined, because a later job for the same file may have succeeded.
- */
-export async function wasDone(client: BrokerClient, id: string): Promise<boolean | undefined> {
-  const [job] = await findEntries(client, id);
-  if (job === undefined) return false;
-  return job.state === 'done' ? true : undefined;
-}
-
 export async function submitOnce(client: BrokerClient, feed: Feed, arrival: Arrival): Promise<JobHandle> {
   try {
     return await feed.submit(client, arrival);

@@ -1,7 +1,4 @@
-/**
- * Mentions `--mark-done` to the owner of a library that may have moved. The watch makes no backup of results that it
- * does not know, because `{out}.*` also matches the film beside a subtitle, so a first run could copy a whole library.
- */
+/** Mentions `--mark-done` to the owner of a library that may have moved, and whose files would all run again. */
 import { shellWord } from '@reelhost/protocol/internal';
 import { printNotice } from '../terminal/terminal.js';
 import { isEmptyFolder } from './out-mount.js';

@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { WatchedFile } from './folder.js';
+import type { Memo } from './memory.js';
 
 /** Identifies a watch. `command` is a preset's name, or the user's arguments. */
 export function commandKey(folder: string, out: string, command: string | readonly string[]): unknown {
@@ -17,6 +18,12 @@ export function identityOf(command: unknown, { name, mark, inode }: WatchedFile,
 
 export function jobIdOf(identity: string, attempt: number): string {
   return digest([identity, attempt]);
+}
+
+/** Returns the job ids of all attempts since the file last changed, because `reelhost retry` can requeue any of them. */
+export function jobsOf(memo: Pick<Memo, 'identity' | 'attempt' | 'firstAttempt'>): string[] {
+  const { identity, attempt, firstAttempt = 0 } = memo;
+  return Array.from({ length: attempt - firstAttempt + 1 }, (_, at) => jobIdOf(identity, firstAttempt + at));
 }
 
 /** Returns 32 hex digits, which is the format of a job id. */

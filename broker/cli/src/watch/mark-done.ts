@@ -164,6 +164,7 @@ function memoOf(file: WatchedFile, { memory, identities }: Records): Memo {
     supersededUpTo: Math.max(now, known?.supersededUpTo ?? 0),
     results: known?.results ?? [],
     inherited: known?.inherited,
+    madeDuring: known?.madeDuring,
     edit: known?.edit,
     // No job has replaced the results of the file that has gone, so their backup stays due.
     wasDone: memory.hasGone(name) ? true : undefined,

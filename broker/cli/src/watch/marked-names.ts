@@ -5,8 +5,10 @@
  * Otherwise it never guesses. It reserves every name that may hold the file's result, and gives the file a longer name
  * that has none.
  */
+
+import { keyOf } from '@reelhost/daemon/kept/task-results';
 import type { WatchedFile } from './folder.js';
-import { type Claim, firstFreeName, keyOf, longerNameOf, type OutNames, reservation, stemOf } from './out-names.js';
+import { type Claim, firstFreeName, longerNameOf, type OutNames, reservation, stemOf } from './out-names.js';
 import type { ResultNames } from './result-names.js';
 
 /** Gives an `{out}` to each of the files that has none yet. All of them must have one output folder. */

@@ -5,7 +5,9 @@
  */
 
 import { dirname } from 'node:path';
+import type { KnownResults } from '@reelhost/daemon/contracts/watched-job';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { StateFile } from './state-file.js';
 
@@ -15,6 +17,14 @@ import { StateFile } from './state-file.js';
  */
 const VERSION = 1;
 const HEADER = JSON.stringify({ version: VERSION });
+
+/** The watch's state could not be read or written, so the job must not be submitted yet. */
+export class UnrecordedJobError extends CommandError {}
+
+export function stateError(stateDir: string, access: 'read' | 'write', cause: unknown): UnrecordedJobError {
+  const problem = `cannot ${access} the watch's state in ${stateDir}: ${fileErrorMessage(cause)}`;
+  return new UnrecordedJobError(ExitCode.unhealthy, `${problem}; check that disk`, { cause });
+}
 
 /** The stored record of a watched file's latest attempt. */
 export interface Memo {
@@ -41,17 +51,18 @@ export interface Memo {
   /** When the broker created the last job for an earlier version of the file, in Unix milliseconds. Since 0.12.0. */
   readonly supersededUpTo?: number | undefined;
   /**
-   * True if this file was moved back into the folder and replaced another file of the same name, whose outputs now need
-   * a backup. Since 0.12.0.
+   * True if this file has replaced another file of the same name, whose results now need lasting copies. Since 0.12.0.
    */
   readonly displaces?: boolean | undefined;
-  /** The fingerprints of the outputs made for this file name. A later encode may overwrite outputs that still match. */
+  /** The fingerprints of the outputs made for this file name. The copy of one that still matches is spare. */
   readonly results: readonly string[];
   /**
-   * The fingerprints in `results` of playlist segments left by an earlier file with the same name. Those segments need
-   * a backup before they are overwritten, see result-fingerprints.ts. Since 0.13.0.
+   * The fingerprints in `results` of the files that an earlier file with the same name has left, such as a playlist's
+   * segments. Their copies are lasting. Since 0.13.0.
    */
   readonly inherited?: readonly string[] | undefined;
+  /** Identifies a task's new results in a large output folder, which have no fingerprints yet. */
+  readonly madeDuring?: KnownResults['madeDuring'];
   /**
    * Set if the watched file changed while its last `--task` job ran. The record of a new job keeps this value until
    * that job ends, so that successive changes can be counted. Since 0.8.0.
@@ -64,11 +75,7 @@ export interface Memo {
   /** A folder of the watch was missing during this attempt, which has no outcome yet. Since 0.11.0. */
   readonly lostFolder?: boolean;
   /**
-   * True if the file has come back to the folder, and its job had already succeeded before that. The outputs may then
-   * belong to another file that had this name in the meantime. Since 0.11.0.
-   *
-   * Since 0.12.0, the watch stores false for a job that does not exist yet. A restarted watch would otherwise mistake
-   * that job's success for one from before the file came back.
+   * True if the file is done, but the outputs may belong to another file that had this name. Since 0.11.0.
    *
    * `--mark-done` stores true if the name has gone, because the outputs may then belong to the file that has left.
    */
@@ -99,11 +106,13 @@ export interface Edit {
    * edit every file. Each `Edit` stores this, because compacting the state file may drop that job's record.
    */
   readonly isUnusual: boolean;
+  /** The first copy of the file that was kept during these successive jobs. */
+  readonly copy?: string | undefined;
 }
 
 /**
- * A line of the state file. `gone` lists the files that have left the folder, whose outputs need a backup before they
- * are overwritten. `back` removes names from that list. See old-results.ts.
+ * A line of the state file. `gone` lists the files that have left the folder, whose outputs need lasting copies before
+ * they are overwritten. `back` removes names from that list. See old-results.ts.
  */
 interface PresenceChange {
   readonly gone?: readonly string[];

@@ -1,23 +1,18 @@
 /**
- * Protects the results of a file that has left the watched folder. They may be its only remaining copy, and the job of
- * a new file with the same name would overwrite them. See docs/reference/schedules-and-watches.md, A file name that
- * returns.
+ * Tracks which files have left the watched folder. Their results may be their only remaining copy, so the job of a new
+ * file with the same name keeps those for good. See docs/reference/schedules-and-watches.md, Kept results.
  *
- * The watch records the name as gone, backs up the results when another file has the name, and then clears the record.
- * The ffmpeg executor makes an encode's backups, because it knows which files it replaces. A task's backups are made
- * here, before its job.
- *
- * A queued task reads its file when it starts. If another file has taken the name by then, that run makes no backup.
+ * The watch records the name as gone, and clears that record when the present file's job has succeeded. For a task, the
+ * record moves into `Memo.displaces` when the job is submitted, because the task may remove its file.
  */
-import { dirname, join } from 'node:path';
-import { keptResultsText } from '@reelhost/daemon/fs/backups';
+import { WatchedJob } from '@reelhost/daemon/contracts/watched-job';
+import { runningHost } from '../config/paths.js';
 import { isMedia } from './file-kinds.js';
 import { missingFiles, statFile, type WatchedFile } from './folder.js';
-import type { Memo, WatchMemory } from './memory.js';
+import { jobsOf } from './identity.js';
+import type { WatchMemory } from './memory.js';
 import type { OutNames } from './out-names.js';
 import { knowsResults, type Setup } from './setup.js';
-import { backUpResults } from './task-backups.js';
-import { removeAbandonedCopies } from './unfinished-copies.js';
 
 export class OldResults {
   #hasListed = false;
@@ -27,8 +22,6 @@ export class OldResults {
    * except under `--once`.
    */
   #goneAtStart: readonly string[] = [];
-  /** The stored records of files that were replaced by another file of the same name while no watch ran. */
-  readonly #replacedUnseen = new WeakSet<Memo>();
 
   constructor(
     private readonly setup: Setup,
@@ -38,26 +31,11 @@ export class OldResults {
   ) {}
 
   /**
-   * Whether the existing results for this file name need a backup, because they may come from another file. Always
-   * false with `--no-backup`. For `displaces`, see `Memo.displaces`.
+   * Whether the existing results for this file name need lasting copies, because they may come from another file.
+   * Always false with `--no-backup`. For `displaces`, see `Memo.displaces`.
    */
   needBackup(name: string, displaces = false): boolean {
     return this.setup.options.backup !== false && (displaces || this.memory.hasGone(name));
-  }
-
-  /** Whether the file has left the folder, or was replaced while no watch ran, as when memory cards are swapped. */
-  mayHaveGone(memo: Memo): boolean {
-    return this.memory.hasGone(memo.name) || this.#replacedUnseen.has(memo);
-  }
-
-  /**
-   * Removes the unfinished backups of a killed watch. Call this at the start, because the next backup, which also
-   * removes them, may never happen.
-   */
-  async removeAbandonedCopies(): Promise<void> {
-    const { folder, out } = this.setup;
-    const subfolders = new Set(this.outNames?.namesIn(folder).map(dirname));
-    for (const subfolder of subfolders) await removeAbandonedCopies(join(out, subfolder));
   }
 
   /**
@@ -77,11 +55,6 @@ export class OldResults {
     if (this.#goneAtStart.length > 0) this.memory.move({ gone: this.#goneAtStart });
     this.#goneAtStart = [];
     this.#note(files, [...this.#knownNames(), ...running]);
-    if (this.#hasListed) return;
-    for (const file of files) {
-      const memo = this.memory.of(file.name);
-      if (memo !== undefined && this.#isDifferentFile(file, memo)) this.#replacedUnseen.add(memo);
-    }
     this.#hasListed = true;
   }
 
@@ -91,15 +64,9 @@ export class OldResults {
     this.#note(file === undefined ? [] : [file], [name]);
   }
 
-  /**
-   * Backs up the existing results for a file name before its task runs, and removes the name from the `gone` list.
-   * @throws the file system's error
-   */
-  async backUpForTask(file: string, job: string, outName: string): Promise<void> {
-    const backups = await backUpResults(join(this.setup.out, outName));
-    if (backups.length > 0)
-      this.setup.reporter.report({ event: 'warning', file, job, message: keptResultsText(backups) });
-    this.memory.move({ back: [file] });
+  /** Clears the name's record. Call this once its job is recorded with `Memo.displaces`. */
+  noteDisplaced(name: string): void {
+    if (this.memory.hasGone(name)) this.memory.move({ back: [name] });
   }
 
   #knownNames(): string[] {
@@ -121,8 +88,15 @@ export class OldResults {
     };
     const gone = known.filter((name) => !this.memory.hasGone(name) && hasLeft(name));
     const back = files.filter((file) => this.memory.hasGone(file.name) && this.#ownsResults(file));
+    for (const name of gone) this.#tellOpenJobs(name);
     if (gone.length > 0) this.memory.move({ gone: [...new Set(gone)] });
     if (back.length > 0) this.memory.move({ back: back.map(({ name }) => name) });
+  }
+
+  #tellOpenJobs(name: string): void {
+    const memo = this.memory.of(name);
+    if (this.outNames === undefined || memo === undefined || memo.state === 'done') return;
+    for (const id of jobsOf(memo)) new WatchedJob(runningHost(this.setup.options).stateDir, id).noteInputLeft();
   }
 
   /**
@@ -133,10 +107,6 @@ export class OldResults {
     if (this.#hasListed || !isMedia(file.name)) return false;
     const memo = this.memory.of(file.name);
     if (memo === undefined) return (this.outNames?.birthAtClaim(file.path) ?? file.birth) !== file.birth;
-    return this.#isDifferentFile(file, memo);
-  }
-
-  #isDifferentFile(file: WatchedFile, memo: Memo): boolean {
     return memo.birth !== file.birth && memo.identity !== this.identityOf(file);
   }
 

@@ -6,8 +6,9 @@
  * result may outlast its source.
  */
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
-import { extname, join } from 'node:path';
+import { basename, dirname, extname, join } from 'node:path';
 import { appendDurably } from '@reelhost/daemon/fs/durable-names';
+import { keyOf } from '@reelhost/daemon/kept/task-results';
 import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { CommandError, ExitCode } from '../exit-codes.js';
 
@@ -72,6 +73,15 @@ export class OutNames {
 
   isTaken(out: string): boolean {
     return this.#taken.has(keyOf(out));
+  }
+
+  /** Lists the last names of the other files' `{out}` that begin with this one and lie beside it, as keys. */
+  longerThan(out: string): string[] {
+    const own = keyOf(out);
+    const longer: string[] = [];
+    for (const key of this.#taken)
+      if (key.length > own.length && key.startsWith(own) && dirname(key) === dirname(own)) longer.push(basename(key));
+    return longer;
   }
 
   /** Lists the files within `folder` that have been given an `{out}`. The paths are relative to `folder`. */
@@ -144,11 +154,6 @@ export function firstFreeName(name: string, isFree: (out: string) => boolean): s
 /** Returns a claim that keeps an `{out}` from every file. Its `file` is not absolute, so no watched file has it. */
 export function reservation(out: string): Claim {
   return { file: `reserved:${out}`, out };
-}
-
-/** Normalises an `{out}` for comparison, because some file systems ignore case and Unicode normalisation. */
-export function keyOf(out: string): string {
-  return out.normalize('NFC').toLowerCase();
 }
 
 function parse(line: string): Claim | undefined {

@@ -5,9 +5,9 @@
 import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isBackup } from '@reelhost/daemon/fs/backups';
+import { keyOf } from '@reelhost/daemon/kept/task-results';
 import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { keyOf } from './out-names.js';
 
 /** The number that `OutNames` appends to a name that is taken. */
 const NUMBER = /-(?:[2-9]|[1-9]\d+)$/;

@@ -12,13 +12,12 @@
  * disk or a missing ffmpeg, all files wait. The watch also waits for a folder whose disk was removed.
  */
 
-import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
+import { sweepSpares } from '@reelhost/daemon/kept/spare-copies';
+import { copyFailureText } from '@reelhost/daemon/kept/task-copies';
 import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
-import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError, type JobHandle, type JobOutcome } from '@reelhost/sdk';
 import { asCommandError } from '../client/connect/broker-access.js';
 import { untilLost } from '../client/host/local-host.js';
-import { findEntries } from '../client/jobs/history.js';
 import { shortId } from '../client/jobs/job-ids.js';
 import { EndlessWait } from '../client/progress/endless-wait.js';
 import { followProgress, INTERRUPTED } from '../client/progress/job-progress.js';
@@ -30,13 +29,13 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { type Confinement, readConfinement } from '../run/confinement.js';
 import { withoutFigures, withShortIds } from '../terminal/wait-reasons.js';
 import { type Attempt, Backlog, type Work } from './backlog.js';
-import { UnrecordedJobError } from './current-job.js';
-import { type Arrival, feedOf } from './feed.js';
-import { continueSteps, findRetried, hasChangedStep, submitOnce, wasDone } from './file-job.js';
+import { feedOf } from './feed.js';
+import { continueSteps, findRetried, hasChangedStep, submitOnce } from './file-job.js';
 import { printFirstRunHint } from './first-run-hint.js';
 import type { WatchedFile } from './folder.js';
 import { FolderPresence } from './folder-presence.js';
 import { jobIdOf } from './identity.js';
+import { UnrecordedJobError } from './memory.js';
 import { mountPoints } from './out-mount.js';
 import { stemOf } from './out-names.js';
 import { reporterFor } from './reporter.js';
@@ -44,6 +43,8 @@ import { RETRY_MS, resolvePaths, type Setup, type WatchOptions } from './setup.j
 import { lockForWatch } from './watch-lock.js';
 
 const POLL_MS = 2_000;
+/** How often a watch without work removes old spare copies. */
+const SWEEP_MS = 3_600_000;
 /** How long all files wait after a failure that the file did not cause. */
 const HELD_MS = 60_000;
 /** The key in `Reporter.isNews` for the reason why all files wait. No file can have this name. */
@@ -115,13 +116,17 @@ class Watcher {
   }
 
   async #poll(): Promise<void> {
-    const { folder, options, reporter } = this.setup;
+    const { folder, out, options, reporter } = this.setup;
     const needsMount = options.once === true && mountPoints().includes(folder);
-    await this.#backlog.oldResults.removeAbandonedCopies();
     // Connect now, so that a missing ffmpeg is reported at once. A watch under `reelhost up` retries later instead.
     if (options.attached !== true && !this.#isStopped) await this.#host();
     let wasBusy = false;
+    let sweepAt = 0;
     while (!this.#isStopped) {
+      if (performance.now() >= sweepAt) {
+        for (const parent of [folder, out].filter(Boolean)) await sweepSpares(parent, { isBeforeJob: false });
+        sweepAt = performance.now() + SWEEP_MS;
+      }
       // Count the running jobs before the scan, which leaves out their files. If a job ended during the scan, a later
       // count would miss its file too, and the watch could wrongly seem idle.
       const inWork = this.#running.size;
@@ -202,16 +207,15 @@ class Watcher {
         retried = client.attach(jobIdOf(memo.identity, memo.attempt));
       }
       const needsBackup = this.#backlog.oldResults.needBackup(name, memo.displaces);
-      if (needsBackup && memo.wasDone !== false) memo = { ...memo, wasDone: await wasDone(client, id) };
       const inherited = options.backup === false ? undefined : memo.inherited;
       const arrival = { id, file, out, outName, results: memo.results, needsBackup, inherited };
-      if (needsBackup && feed.overwrites && retried === undefined) {
-        if (!(await this.#backUp(client, memo, arrival))) return;
-        memo = { ...memo, displaces: undefined };
-      }
+      if (needsBackup && feed.overwrites) memo = { ...memo, displaces: true };
+      if (options.task === undefined) await sweepSpares(out);
+      else if (retried === undefined && !(await this.#orderCopies(client, memo, id, outName))) return;
       if (!this.#hasBegun && !this.#backlog.hasRecords) printFirstRunHint(this.setup);
       this.#hasBegun = true;
       await this.#backlog.currentJobs.expect(client, memo, retried?.jobId ?? id);
+      if (needsBackup && feed.overwrites) this.#backlog.oldResults.noteDisplaced(name);
       const job = retried ?? (await submitOnce(client, feed, arrival));
       reporter.forget(HELD);
       const confinement = await this.#reportConfinement(client);
@@ -265,23 +269,20 @@ class Watcher {
   }
 
   /**
-   * Backs up the earlier results that a task's job may overwrite. If the backup fails although both folders exist, the
-   * file is recorded as failed.
-   * @returns whether the job may be submitted, which is false if the backup has failed or a folder is missing
+   * Has the earlier results kept that a task's job may overwrite. If a copy fails although both folders exist, the file
+   * is recorded as failed.
+   * @returns whether the job may be submitted, which is false if a lasting copy has failed or a folder is missing
    */
-  async #backUp(client: BrokerClient, memo: Attempt, { id, outName }: Arrival): Promise<boolean> {
-    // Skip the backup if another watch has already submitted the job, which may have overwritten the old results.
-    if ((await findEntries(client, id)).length > 0) return true;
+  async #orderCopies(client: BrokerClient, memo: Attempt, id: string, outName: string): Promise<boolean> {
+    const { keeping } = this.#backlog;
+    const order = await keeping?.order(client, memo, id, outName);
+    if (order === undefined) return true;
     try {
-      await this.#backlog.oldResults.backUpForTask(memo.name, id, outName);
+      await keeping?.copy(id, order);
       return this.#checkFolders() === undefined;
     } catch (cause) {
       if (this.#checkFolders() !== undefined) return false;
-      const problem = `the result of an earlier file of this name cannot be kept as a backup: ${fileErrorMessage(cause)}`;
-      const advice = isDiskError(cause)
-        ? 'check the disk or share'
-        : 'move that result away, or turn backups off with --no-backup or backup = false';
-      const error = { type: 'file_error', message: `${problem}; ${advice}`, retryable: false };
+      const error = { type: 'file_error', message: copyFailureText(cause), retryable: false };
       this.#backlog.record(memo, id, { state: 'discarded', error });
       return false;
     }
@@ -311,8 +312,10 @@ class Watcher {
     const { reporter } = this.setup;
     const outcome = await this.#outcomeOf(client, job, memo.name);
     if (outcome === undefined) return;
+    const collected = await this.#backlog.keeping?.collect(client, memo, job.jobId);
+    const ended = collected?.memo ?? memo;
     if (isContinued && outcome.state === 'discarded' && (await hasChangedStep(client, job.jobId).catch(() => false)))
-      return this.#backlog.startAfresh(memo, job.jobId);
+      return this.#backlog.startAfresh(ended, job.jobId);
     for (const message of this.setup.options.task === undefined ? [] : await readStepWarnings(client, [job.jobId]))
       reporter.report({ event: 'warning', file: memo.name, job: job.jobId, message });
     const mayEdit = await this.setup.feed.mayEdit(client);
@@ -320,7 +323,7 @@ class Watcher {
     // disk error does not count against the file.
     if (outcome.state === 'discarded') this.#checkFolders();
     this.#open.delete(memo);
-    this.#backlog.record(memo, job.jobId, outcome, mayEdit);
+    this.#backlog.record(ended, job.jobId, outcome, mayEdit, collected?.inputCopy);
     // Check ffmpeg's sandbox again, because a paused host may have started its executor only after the submission.
     await this.#reportConfinement(client);
   }

@@ -134,11 +134,13 @@ export interface FoundFile {
    * gets another name.
    */
   readonly results: readonly string[];
-  /** `results` were made from another file that had this name, so whatever the job replaces is kept as a backup. */
+  /** `results` were made from another file that had this name, so the copy of whatever the job replaces is lasting. */
   readonly needsBackup?: boolean;
+  /** The watch has `--no-backup`. */
+  readonly keepsNothing?: boolean;
   /**
-   * The fingerprints in `results` whose files get a backup before they are replaced, even without `needsBackup`. These
-   * files are a playlist's segments, left over from an earlier input that had the same name as this one.
+   * The fingerprints in `results` whose copies are lasting, even without `needsBackup`. These files are a playlist's
+   * segments, left over from an earlier input that had the same name as this one.
    */
   readonly inherited?: readonly string[] | undefined;
   /** The watch's output folder; absolute. The job never creates it, and fails as `output_folder` while it is missing. */

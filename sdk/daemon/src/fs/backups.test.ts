@@ -3,7 +3,7 @@ import { link, lstat, rename } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { isBackup, keepBackups } from './backups.js';
+import { tryBackupName } from './backups.js';
 
 vi.mock('node:fs/promises', async (real) => {
   const all = await real<typeof fs.promises>();
@@ -21,12 +21,15 @@ describe.each(['with', 'without'])('on a disk %s hard links', (links) => {
     return () => fs.rmSync(dir, { recursive: true });
   });
 
-  test('a backup gets the number after the highest existing one', async () => {
-    for (const name of ['a', 'a.~2~', 'a.~10~', 'ab.~30~']) fs.writeFileSync(at(name), name, { mode: 0o400 });
+  test('a file gets a free name with its mode and time, and never a taken one', async () => {
+    for (const name of ['a', 'a.~1~']) fs.writeFileSync(at(name), name, { mode: 0o400 });
     fs.utimesSync(at('a'), 1, 1);
-    expect(await keepBackups([at('a')])).toEqual([at('a.~11~')]);
-    const { mode, mtimeMs } = fs.statSync(at('a.~11~'));
-    expect([read(at('a.~11~')), mode & 0o777, mtimeMs]).toEqual(['a', 0o400, 1_000]);
+    expect([await tryBackupName(at('a'), at('a.~1~')), await tryBackupName(at('a'), at('a.~2~'))]).toEqual([
+      false,
+      true,
+    ]);
+    const { mode, mtimeMs } = fs.statSync(at('a.~2~'));
+    expect([read(at('a.~1~')), read(at('a.~2~')), mode & 0o777, mtimeMs]).toEqual(['a.~1~', 'a', 0o400, 1_000]);
   });
 
   if (links === 'without') {
@@ -38,15 +41,9 @@ describe.each(['with', 'without'])('on a disk %s hard links', (links) => {
         fs.renameSync(from, to);
         throw { code: 'EIO' };
       });
-      await expect(keepBackups([at('a')])).rejects.toEqual({ code: 'EIO' });
+      await expect(tryBackupName(at('a'), at('a.~1~'))).rejects.toEqual({ code: 'EIO' });
       vi.mocked(lstat).mockReset();
       expect(read(at('a.~1~'))).toBe('old');
     });
   }
-
-  test('the longest names get backups, which do not replace each other', async () => {
-    const paths = ['1', '2'].map((end) => at('ä'.repeat(127) + end));
-    for (const path of paths) fs.writeFileSync(path, path);
-    expect((await keepBackups(paths)).filter(isBackup).map(read)).toEqual(paths);
-  });
 });

@@ -5,7 +5,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { createReadStream, mkdirSync, rmdirSync } from 'node:fs';
 import { access, chmod, constants, readdir, realpath, stat } from 'node:fs/promises';
-import { basename, dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, relative, resolve } from 'node:path';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { makeFolder } from '@reelhost/daemon/fs/durable-names';
 import { removeTree } from '@reelhost/daemon/fs/folder-tree';
@@ -13,12 +13,13 @@ import { WARNING_OPENINGS } from '@reelhost/daemon/output/warnings';
 import { flushFolder } from '@reelhost/daemon/platform/flush';
 import { unmountedReason } from '@reelhost/daemon/platform/mount-points';
 import type { MediaSession } from '@reelhost/engine';
-import { type TaskContext, TaskError } from '@reelhost/sdk';
+import { TaskError } from '@reelhost/sdk';
 import { recordOutputs } from './earlier-outputs.js';
 import { type InputGuard, inputSetOf } from './input-guard.js';
 import { aliasOf, extensionOf, outFolderOf, outNameOf } from './out-name.js';
 import { entryAt, type Move, OutputMoves, type Places } from './output-moves.js';
 import { MAX_OUTPUTS, shortList } from './output-rule.js';
+import { type DeliveringJob, ReplacedFiles } from './replaced-files.js';
 
 /** Several outputs are fetched at once, so that the runner sends one file while this host downloads earlier ones. */
 const FILES_AT_ONCE = 8;
@@ -49,7 +50,7 @@ export class Delivery {
   constructor(
     out: string,
     private readonly input: InputGuard,
-    private readonly job: Pick<TaskContext, 'jobId' | 'task' | 'umask'>,
+    private readonly job: DeliveringJob,
     private readonly replace?: boolean,
     private readonly taskFiles: readonly string[] = [],
   ) {
@@ -71,8 +72,8 @@ export class Delivery {
   }
 
   /**
-   * Creates the output folder, checks that it is writable, and removes abandoned staging folders. Call it before any
-   * work is done.
+   * Creates the output folder, checks that it is writable, and removes abandoned staging folders and old spare copies.
+   * Call it before any work is done.
    * @returns the real path of the output folder
    */
   async prepare(): Promise<string> {
@@ -91,6 +92,7 @@ export class Delivery {
     const left = (await entryAt(this.#hidden))?.isDirectory() ? await readdir(this.#hidden).catch(() => []) : [];
     for (const name of left) if (!name.startsWith(PROCESS_ID)) await removeTree(`${this.#hidden}/${name}`);
     await this.discard();
+    await new ReplacedFiles(this.#folder, this.job).sweep();
     return this.#folder;
   }
 
@@ -138,13 +140,18 @@ export class Delivery {
    * @throws TaskError `output_blocked`
    */
   async commit(places: Places = { from: this.#partial, to: this.#folder }): Promise<string[]> {
-    const done = await inTurn(this.#folder, () => this.#moveAll(places));
+    const old = new ReplacedFiles(this.#folder, this.job);
+    const done = await inTurn(this.#folder, () => this.#moveAll(places, old));
     // Flush every folder from the output folder down to each output, because another job may have created one of them
     // without flushing it yet.
     for (const inner of new Set(done.flatMap(({ name }) => foldersAbove(name)))) await flushFolder(places.to + inner);
+    if (old.isWatched) return [];
+    const changed = done.filter(({ action }) => action === 'replaceAndWarn' || action === 'backUp');
     const replaced = [
-      ...done.flatMap(({ name, backup }) => (backup === undefined ? [] : `${name.slice(1)} (backup: ${backup})`)),
-      ...done.filter(({ action }) => action === 'replaceAndWarn').map(({ name }) => name.slice(1)),
+      ...changed.flatMap(({ name, backup }) =>
+        backup ? `${name.slice(1)} (backup: ${relative(this.#folder, backup)})` : [],
+      ),
+      ...changed.filter(({ backup }) => backup === undefined).map(({ name }) => name.slice(1)),
     ];
     if (replaced.length === 0) return [];
     const advice = 'set replace = true or replace = false in the [[task]]';
@@ -180,11 +187,12 @@ export class Delivery {
     }
   }
 
-  async #moveAll(places: Places): Promise<Move[]> {
+  async #moveAll(places: Places, old: ReplacedFiles): Promise<Move[]> {
     const inputs = await inputSetOf(this.input);
     const out = join(this.#folder, '/', this.#name);
     const inputPaths = new Set([...inputs.paths, ...this.taskFiles]);
-    const moves = new OutputMoves(places, this.#folder, inputs, { out, inputPaths, replace: this.replace });
+    const replace = old.isWatched && this.replace === true ? undefined : this.replace;
+    const moves = new OutputMoves(places, this.#folder, inputs, { out, inputPaths, replace }, old);
     const reserved = this.#name === '' && (await readdir(places.from)).find((name) => /^\.reelhost-/i.test(name));
     if (reserved)
       throw new TaskError(
@@ -197,7 +205,14 @@ export class Delivery {
     for (const inner of inners) await this.#requireReachable(places, inner);
     if (moving.length > 0 && inputs.overlaps(out))
       await recordOutputs({ task: this.job.task, out }, places.from, places.to);
-    return moves.apply(planned);
+    const staged = (await readdir(places.from, { recursive: true })).map((name) => `/${name}`);
+    const done = await moves.apply(planned);
+    const untouched = new Set(done.filter(({ action }) => action === 'keep').map(({ name }) => name));
+    await old.noteDelivered(
+      staged.filter((name) => !untouched.has(name)),
+      places.to,
+    );
+    return done;
   }
 
   /**

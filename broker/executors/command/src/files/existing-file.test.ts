@@ -2,6 +2,7 @@
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { keptTexts } from '@reelhost/fixtures/harness';
 import { expect, onTestFinished, test } from 'vitest';
 import { Delivery } from './delivery.js';
 import { narrowedMode } from './existing-file.js';
@@ -20,7 +21,9 @@ function folderWith(files: Files) {
     for (const [name, text] of Object.entries(outputs)) fs.writeFileSync(join(waiting, name), text);
     return delivery.commit().finally(() => delivery.discard());
   }
-  const read = () => Object.fromEntries(fs.readdirSync(dir).map((name) => [name, fs.readFileSync(at(name), 'utf8')]));
+  const names = () => fs.readdirSync(dir).filter((name) => fs.statSync(at(name)).isFile());
+  const texts = () => names().map((name) => [name, fs.readFileSync(at(name), 'utf8')]);
+  const read = () => ({ ...Object.fromEntries(texts()), ...keptTexts(dir) });
   return { at, deliver, read };
 }
 
@@ -74,49 +77,25 @@ test('replace = true needs no backup of a file that is named after the input', a
   expect(read()).toEqual({ 'shop.db': 'db', 'shop.db.gz': 'new' });
 });
 
-test.each([
-  ['hidden', '.part-aa .part-ab .part-ba'],
-  ['hidden', '.s-aa.csv .s-ab.csv .s-ac.csv'],
-  ['hidden', '.s-aa.csv'],
-  ['hidden', '_aarows _abrows _barows'],
-  ['hidden', '.a .b .c'],
-  ['hidden', '00 01 0a 1f'],
-  ['hidden', '.7z.001'],
-  ['hidden', '.z01 .z02 .z10'],
-  ['hidden', '.part1.rar .part2.rar .part10.rar'],
-  ['hidden', '-5.png -6.png'],
-  ['visible', '.gz .xz .bz2 .7z .sha1 .sha256 .mp3 .mp4 .aac .720p.webm -small.jpg'],
-])("the backup of a job's only output is %s for the endings %s", async (kind, endings) => {
-  const input = 'day-01.2026.txt';
-  const names = endings.split(' ').map((ending) => input + ending);
-  const filled = (list: string[], text: string) => Object.fromEntries(list.map((name) => [name, text]));
-  const backups = (number: number) => names.map((name) => `${kind === 'hidden' ? '.' : ''}${name}.~${number}~`);
-  const { deliver, read } = folderWith({ [input]: 'in', ...filled(names, '1') });
-  for (const name of names) {
-    await deliver(input, { [name]: '2' }, undefined, input);
-    await deliver('day', { [name]: '3' }, undefined, input);
-  }
-  expect(read()).toEqual({
-    [input]: 'in',
-    ...filled(backups(1), '1'),
-    ...filled(backups(2), '2'),
-    ...filled(names, '3'),
-  });
-});
-
 test('a pattern for several outputs matches no backup, even if only one of them has changed', async () => {
   const before = { 'shop.db': 'db', 'shop.db.north': 'old', 'shop.db.south': 'same' };
   const { deliver, read } = folderWith(before);
   const outputs = { 'shop.db.north': 'new', 'shop.db.south': 'same' };
-  expect(await deliver('shop.db', outputs)).toEqual([expect.stringContaining('(backup: .shop.db.north.~1~)')]);
-  expect(read()).toEqual({ ...before, ...outputs, '.shop.db.north.~1~': 'old' });
+  expect(await deliver('shop.db', outputs)).toEqual([
+    expect.stringMatching(/\(backup: .reelhost-kept-\d+\/lasting\/shop.db.north.~\d+~\)/),
+  ]);
+  expect(read()).toEqual({ ...before, ...outputs, 'lasting/shop.db.north.~1~': 'old' });
 });
 
-test('an output that has the name of a new backup does not destroy it', async () => {
-  const { deliver, read } = folderWith({ 'shop.db': 'db', 'shop.db.gz': 'old' });
-  const outputs = { 'shop.db.gz': 'new', '.shop.db.gz.~1~': 'other' };
-  await deliver('./', outputs);
-  expect(read()).toEqual({ 'shop.db': 'db', ...outputs, '.shop.db.gz.~1~.~1~': 'old' });
+test("a file is kept beside its output if the kept folder's name is taken, and the job succeeds", async () => {
+  const { deliver, read } = folderWith({
+    'shop.db': 'db',
+    'all.zip': 'old',
+    [`.reelhost-kept-${process.getuid()}`]: '',
+  });
+  const [warning] = await deliver('all.zip', { 'all.zip': 'new' });
+  const copy = /backup: (\.reelhost-all\.zip\.~\d+~)\)/.exec(warning)?.[1];
+  expect(read()).toMatchObject({ 'all.zip': 'new', [copy]: 'old' });
 });
 
 test('an out that is longer than the input replaces its file, which stays private', async () => {
@@ -131,8 +110,11 @@ test('without the key, one warning names the files whose bytes have changed', as
   const { at, deliver, read } = folderWith({ a1: 'old', a2: `${long}1`, a3: long });
   fs.utimesSync(at('a3'), 1, 1);
   const outputs = { a1: 'newer', a2: `${long}2`, a3: long, a4: 'new' };
-  expect(await deliver('a', outputs)).toEqual([expect.stringMatching(/^replaced a1, a2 in .*replace = true/)]);
-  expect(read()).toEqual(outputs);
+  expect(await deliver('a', outputs)).toEqual([
+    expect.stringMatching(/^replaced a1 \(backup: \S+\), a2 \(backup: \S+\) in .*replace = true/),
+  ]);
+  expect(Object.keys(read())).toEqual([...Object.keys(outputs), 'lasting/a1.~1~', 'lasting/a2.~1~']);
+  expect(read()).toMatchObject(outputs);
   expect(fs.statSync(at('a3')).mtimeMs).toBeGreaterThan(1_000);
 });
 

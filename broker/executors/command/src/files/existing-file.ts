@@ -2,7 +2,6 @@
  * Decides what happens to an existing file at the path of an output. The functions are pure. See "Existing files" in
  * docs/reference/task-sandbox.md.
  */
-import { isBackup } from '@reelhost/daemon/fs/backups';
 
 export interface ExistingFile {
   /** The file's path, with the links in its folder's path resolved. */
@@ -26,6 +25,10 @@ export interface ReplaceRules {
   readonly replace: boolean | undefined;
 }
 
+/**
+ * `replace` keeps nothing. After `replaceAndWarn` the old file is kept unless the same job has made it, and after `backUp`
+ * in any case.
+ */
 export type ReplaceDecision =
   | { readonly action: 'merge' | 'keep' | 'replace' | 'replaceAndWarn' | 'backUp' }
   | { readonly action: 'block'; readonly reason: string };
@@ -58,16 +61,7 @@ export function decideReplacement(existing: ExistingFile, output: NewOutput, rul
     return block('it is read-only; make it writable, remove it, or choose another out');
   if (rules.replace === false) return block('the task has replace = false; remove the file, or choose another out');
   if (rules.replace === true) return { action: 'replace' };
-  return { action: isProtected || isBackup(existing.path) ? 'backUp' : 'replaceAndWarn' };
-}
-
-/**
- * Returns the start of an output's file name that the user chose, which is the name of an input or of `out`. If neither
- * is part of the file name, it returns the whole file name.
- */
-export function stemOf(path: string, rules: ReplaceRules): string {
-  const nameAt = path.lastIndexOf('/') + 1;
-  return (inputsExtendedBy(path, rules).at(-1) ?? rules.out).slice(nameAt) || path.slice(nameAt);
+  return { action: isProtected ? 'backUp' : 'replaceAndWarn' };
 }
 
 /**

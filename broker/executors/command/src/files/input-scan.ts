@@ -19,6 +19,8 @@ import type { InputPaths } from './path-arguments.js';
 const AT_ONCE = 64;
 /** Matches the staging folders of other jobs; see delivery.ts. */
 const WAITING_OUTPUTS = /^\.reelhost-[0-9a-f]{16}\.partial$/;
+/** Matches a kept folder, and a copy that had to stay beside its file (replaced-files.ts). */
+const KEPT_FILES = /^\.reelhost-(?:kept-\d+|.*\.~\d+~)$/s;
 
 /** A path that the user has named. */
 export interface NamedPath {
@@ -171,7 +173,9 @@ class Scan {
     if (listed.some((name) => String(name) === OUTPUT_RECORD)) this.records.push(`${real}/${OUTPUT_RECORD}`);
     const names = listed
       .map(String)
-      .filter((name) => name !== OUTPUT_RECORD && !WAITING_OUTPUTS.test(name) && !isSetAside(name));
+      .filter(
+        (name) => name !== OUTPUT_RECORD && !WAITING_OUTPUTS.test(name) && !KEPT_FILES.test(name) && !isSetAside(name),
+      );
     this.#requireCapacityFor(names.length);
     const entries = await inBatches(names.sort(), async (name) => {
       const inner = `${real}/${name}`;

@@ -1,18 +1,17 @@
 /**
  * Moves finished outputs from the staging folder into the output folder, as `decideReplacement` decides. Call `plan`,
- * which changes nothing, and then `apply`. The output folder is listed only to make a backup, so moves usually take no
- * longer in a folder with many files.
+ * which changes nothing, and then `apply`. The output folder is never listed, so moves take no longer in a folder with
+ * many files.
  */
 import type { Stats } from 'node:fs';
 import { chmod, lchown, lstat, readdir } from 'node:fs/promises';
-import { basename, dirname } from 'node:path';
-import { keepBackups } from '@reelhost/daemon/fs/backups';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { replaceFile } from '@reelhost/daemon/fs/file-replacement';
 import { haveSameBytes } from '@reelhost/daemon/fs/same-bytes';
 import { TaskError } from '@reelhost/sdk';
-import { decideReplacement, type ExistingFile, narrowedMode, type ReplaceRules, stemOf } from './existing-file.js';
+import { decideReplacement, type ExistingFile, narrowedMode, type ReplaceRules } from './existing-file.js';
 import type { InputSet } from './input-guard.js';
+import type { ReplacedFiles } from './replaced-files.js';
 
 /** Paths to the staging folder (`from`) and to the folder of `out` (`to`). */
 export interface Places {
@@ -26,7 +25,7 @@ export interface Move {
   readonly name: string;
   readonly action: 'create' | 'keep' | 'replace' | 'replaceAndWarn' | 'backUp';
   readonly existing: Stats | undefined;
-  /** The file name of the existing file's backup, once the backup is made. */
+  /** The path of the existing file's copy, once that is made. */
   readonly backup?: string | undefined;
 }
 
@@ -37,6 +36,7 @@ export class OutputMoves {
     private readonly folder: string,
     private readonly inputs: InputSet,
     private readonly rules: ReplaceRules,
+    private readonly replaced: ReplacedFiles,
   ) {}
 
   /** @throws TaskError `output_blocked` */
@@ -62,14 +62,11 @@ export class OutputMoves {
 
   /** Makes all backups before the first move, so that no output moves if a backup fails. */
   async #withBackups(moves: readonly Move[]): Promise<Move[]> {
-    const names = moves.filter(({ action }) => action === 'backUp').map(({ name }) => name);
-    const paths = names.map((name) => this.places.to + name);
-    const stems = names.map((name) => stemOf(this.folder + name, this.rules));
-    // If there are several outputs, or one to back up is in a subfolder, give the backups hidden names. A script may
-    // read such outputs with a glob pattern, which must not match the backups.
-    const areParts = moves.length > 1 || names.some((name) => dirname(name) !== '/');
-    const backups = (await keepBackups(paths, stems, areParts)).map((path) => basename(path));
-    return moves.map((move) => (move.action === 'backUp' ? { ...move, backup: backups.shift() } : move));
+    const files = moves
+      .filter(({ action }) => action === 'backUp' || action === 'replaceAndWarn')
+      .map(({ name, action }) => ({ name, isProtected: action === 'backUp' }));
+    const copies = await this.replaced.keep(files, this.places.to);
+    return moves.map((move) => ({ ...move, backup: copies.get(move.name) }));
   }
 
   async #planEntry(name: string): Promise<Move[]> {

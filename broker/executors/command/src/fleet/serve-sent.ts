@@ -156,6 +156,7 @@ function serve(options: Options, log: Logger): Promise<void> {
     maxTimeoutMs: timeoutSec && timeoutSec * 1_000,
     attributes: {
       sentTo: gateway,
+      keepsResults: true,
       required: task.needsFile && !Object.hasOwn(defaults, 'file') ? ['file'] : [],
       sentPaths: sentPathsOf(task),
     },

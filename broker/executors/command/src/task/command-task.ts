@@ -25,6 +25,7 @@ import { runProgram } from '../program/program-run.js';
 import { NO_DIRECTORY } from '../program/start-command.js';
 import type { JobSandbox } from '../sandbox/job-sandbox.js';
 import { runLimited, type TaskHost } from './limited-run.js';
+import { keepingResults } from './watched-run.js';
 
 export interface CommandTask extends CommandTemplate {
   readonly maxTimeoutMs: number | undefined;
@@ -72,6 +73,7 @@ export function commandTask(task: CommandTask, host: TaskHost): TaskDefinition {
       ...demands,
       ...(task.stdin !== undefined && { hasStdin: true }),
       ...(task.sandbox !== undefined && { isSandboxed: true }),
+      keepsResults: true,
     },
     handler(args, job) {
       // Reject a job that arrives in a session, so that no remote server can run this task by its name. Only a ReelBolt
@@ -101,7 +103,7 @@ async function runJob(
   const { job } = capture;
   const launch = await launchOf(task, host.env, job);
   const run = { task, host, scripts, capture, launch };
-  if (task.sandbox === undefined) return runLaunched(run, undefined);
+  if (task.sandbox === undefined) return keepingResults(job, scripts.run, () => runLaunched(run, undefined));
   // Import the sandbox only when needed, because each job forks this process, and a fork is slower the more memory the
   // process has.
   const { JobSandbox } = await import('../sandbox/job-sandbox.js');

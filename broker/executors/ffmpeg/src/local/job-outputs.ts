@@ -1,17 +1,10 @@
 /** Decides where each file of a local job's work folder goes and what it may replace. delivery.ts moves the files. */
 import { rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import {
-  type FinishedFile,
-  type FoundFile,
-  fileMark,
-  jobFile,
-  noteFinished,
-} from '@reelhost/daemon/contracts/local-run';
+import { type FinishedFile, fileMark, jobFile, noteFinished } from '@reelhost/daemon/contracts/local-run';
 import { isRecording } from '@reelhost/daemon/contracts/recordings';
-import { keepBackups, keptResultsText } from '@reelhost/daemon/fs/backups';
-import { pathExists } from '@reelhost/daemon/fs/disk-errors';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
+import { keptResultsText } from '@reelhost/daemon/kept/kept-copies';
 import { flushFile } from '@reelhost/daemon/platform/flush';
 import type { JsonObject } from '@reelhost/sdk';
 import { behindLinks, bringBeside, flushAll, giveNames } from './delivery.js';
@@ -20,6 +13,7 @@ import { realPath } from './local-names.js';
 import { requireOutFolder } from './out-folder.js';
 import type { LocalJob, PreparedCommand } from './own-command.js';
 import { guardedOutputs, refuseReplacedInputs } from './refusals.js';
+import { keepReplaced } from './replaced-results.js';
 import { findSegments, refuseTakenSegment } from './segments.js';
 import { SharedSegments } from './shared-segments.js';
 import { madeFiles } from './work-folder.js';
@@ -81,8 +75,8 @@ export async function deliver(job: LocalJob, command: PreparedCommand, report: J
     await flushAll(finished).catch(ifFull);
     const whole = { ...report, notices };
     const outputs = await sharedSegments.protect(found, finished, async (files) => {
-      const old = found === undefined ? [] : resultsOfOtherFiles(found, files);
-      if (old.length > 0) notice('backup', keptResultsText(await keepBackups(old).catch(ifFull)));
+      const old = found === undefined ? [] : await keepReplaced(found, order.cwd, files).catch(ifFull);
+      if (old.length > 0) notice('backup', keptResultsText(old));
       if (files.length > 0) {
         writeWhole(jobFile(stateDir, jobId, 'report'), JSON.stringify(whole));
         noteFinished(stateDir, jobId, files);
@@ -100,14 +94,6 @@ export async function deliver(job: LocalJob, command: PreparedCommand, report: J
       else await rm(beside, { force: true });
     }
   }
-}
-
-/** Returns the paths that the job replaces, and that hold the results of an earlier input with the same name. */
-function resultsOfOtherFiles(found: FoundFile, finished: readonly FinishedFile[]): string[] {
-  const replaced = finished.filter(({ replaces }) => replaces).map(({ to }) => to);
-  if (found.needsBackup === true) return replaced.filter((path) => pathExists(path));
-  const inherited = new Set(found.inherited);
-  return inherited.size === 0 ? [] : replaced.filter((path) => inherited.has(fileMark(path) ?? ''));
 }
 
 /** The fields of a job's result that name its outputs. */

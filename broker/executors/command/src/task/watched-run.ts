@@ -1,0 +1,30 @@
+/** Keeps the earlier results of a watched file around a program that writes in place. */
+import { answersSoon, waitForDisks } from '@reelhost/daemon/fs/disk-wait';
+import type { runScript } from '@reelhost/daemon/platform/fixed-script';
+import { type TaskContext, TaskError } from '@reelhost/sdk';
+import { watchedJobOf } from '../files/job-origin.js';
+
+/** Calls `work`, which must not end before the program has. @throws TaskError `file_error` if a lasting copy fails */
+export async function keepingResults<Result>(
+  job: TaskContext,
+  run: typeof runScript,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  const watched = watchedJobOf(job);
+  if (watched === undefined || watched.order.keepsNothing) return work();
+  const { files, order } = watched;
+  const { copyBeforeJob, copyFailureText, settleCopies } = await import('@reelhost/daemon/kept/task-copies');
+  const folders = [order.out?.folder, order.input?.folder].filter((folder) => folder !== undefined);
+  await waitForDisks(folders, job.signal, run);
+  await copyBeforeJob(files, order, job.signal).catch((cause: unknown) => {
+    job.signal.throwIfAborted();
+    throw new TaskError('file_error', copyFailureText(cause), { cause });
+  });
+  try {
+    return await work();
+  } finally {
+    // A stopped job must not wait for a disk that hangs. Its copies then stay.
+    const answers = await Promise.all(job.signal.aborted ? folders.map(answersSoon) : []);
+    if (answers.every(Boolean)) await settleCopies(files, order);
+  }
+}

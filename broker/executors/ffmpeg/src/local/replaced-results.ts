@@ -1,0 +1,42 @@
+/** Keeps the results that a watch's encode replaces with other bytes. */
+import { lstat } from 'node:fs/promises';
+import { dirname, relative } from 'node:path';
+import type { FinishedFile, FoundFile } from '@reelhost/daemon/contracts/local-run';
+import { isWithin } from '@reelhost/daemon/contracts/task-sandbox';
+import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
+import { haveSameBytes } from '@reelhost/daemon/fs/same-bytes';
+import { byteName } from '@reelhost/daemon/kept/byte-paths';
+import { type KeepError, moveToKept, type Original, shownCopy } from '@reelhost/daemon/kept/kept-copies';
+import { limitSpares } from '@reelhost/daemon/kept/spare-copies';
+import { originRule } from '@reelhost/daemon/kept/task-copies';
+
+/**
+ * Links or renames the old files into the kept folder, so the new ones must get their names right afterwards.
+ * @param outFolder the watch's output folder. An output outside it is kept in its own folder
+ * @returns the paths of the copies @throws the file system's error if a lasting copy fails
+ */
+export async function keepReplaced(
+  found: FoundFile,
+  outFolder: string,
+  finished: readonly FinishedFile[],
+): Promise<string[]> {
+  if (found.keepsNothing === true) return [];
+  const originOf = originRule(found, found.needsBackup === true);
+  const byParent = new Map<string, Original[]>();
+  for (const { to, beside, bytes } of finished.filter(({ replaces }) => replaces)) {
+    const old = await lstat(to, { bigint: true }).catch(throwIfDiskError);
+    if (old?.isFile() !== true || (Number(old.size) === bytes && (await haveSameBytes(to, beside)))) continue;
+    const parent = isWithin(to, outFolder) ? outFolder : dirname(to);
+    const files = byParent.get(parent) ?? [];
+    files.push({ name: byteName(relative(parent, to)), isLasting: originOf(old) !== 'own' });
+    byParent.set(parent, files);
+  }
+  const kept: string[][] = [];
+  for (const [parent, files] of byParent) {
+    const moved = await moveToKept(parent, files).catch((error: KeepError) => Promise.reject(error.cause));
+    const copies = moved.filter((copy) => copy !== undefined);
+    await limitSpares(parent, copies);
+    kept.push(copies.map((copy) => shownCopy(parent, copy)));
+  }
+  return kept.flat();
+}

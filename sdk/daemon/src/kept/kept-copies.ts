@@ -1,0 +1,195 @@
+/**
+ * Puts a user's file into the kept folder before a job replaces it. The copy of `a/b.txt` is `lasting/a/b.txt.~TIME~`,
+ * which stays for good, or `spare/a/b.txt.~TIME~`, which spare-copies.ts removes in time.
+ *
+ * A copy replaces nothing, gets its name only when it is complete, and is on the disk before the caller may destroy the
+ * original. The failure of a lasting copy is thrown, and that of a spare one is ignored.
+ */
+import { hash, randomUUID } from 'node:crypto';
+import * as fs from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
+import { tryBackupName } from '../fs/backups.js';
+import { keptFolderIn, makeKeptFolder } from '../fs/kept-folder.js';
+import { flushFile, flushFolder } from '../platform/flush.js';
+import { processMark } from '../platform/processes.js';
+import { type ByteName, pathBelow, shownPath } from './byte-paths.js';
+import { endingOf, noteSpare } from './spare-copies.js';
+
+export interface Original {
+  /** The file's path below the parent of the kept folder. */
+  readonly name: ByteName;
+  readonly isLasting: boolean;
+  /** Another path to the file, from a caller that holds its folder open. */
+  readonly through?: string;
+}
+
+/** A copy's name must fit in 255 bytes with its ending. */
+const MAX_STEM_BYTES = 255 - endingOf(0).length;
+const DIGEST_LENGTH = 8;
+const COPIES_AT_ONCE = 16;
+const MAX_NAMES_SHOWN = 5;
+/** The subfolder for incomplete copies. */
+const COPYING = 'copying';
+
+/**
+ * Keeps files by a hard link or a rename, so the caller must rename the new files over them right afterwards. Only a
+ * file on another disk than the kept folder is copied.
+ * @returns for each file, the path of its copy below the kept folder, or undefined if a spare copy has failed
+ */
+export function moveToKept(parent: string, files: readonly Original[]): Promise<(ByteName | undefined)[]> {
+  return keepAll(parent, files, async (from, folder, name) => {
+    const isSameDisk = (await fs.lstat(from)).dev === (await fs.lstat(folder)).dev;
+    // Two bind mounts of one disk have the same device, but allow no rename either.
+    const moved = isSameDisk ? await name(from).catch(ignoring('EXDEV')) : undefined;
+    return moved ?? copyOne(parent, from, name, randomUUID());
+  });
+}
+
+/**
+ * Copies files and links, which stay in their place.
+ * @param job names the incomplete copies, so that `removeIncompleteCopies` finds those of a process that was killed
+ * @returns as {@link moveToKept}, and also undefined for a file that no longer exists
+ */
+export function copyToKept(
+  parent: string,
+  files: readonly Original[],
+  job: string,
+  signal?: AbortSignal,
+): Promise<(ByteName | undefined)[]> {
+  return keepAll(parent, files, async (from, _, name) => {
+    signal?.throwIfAborted();
+    const exists = (await fs.lstat(from).catch(ignoring('ENOENT'))) !== undefined;
+    return exists ? copyOne(parent, from, name, job) : undefined;
+  });
+}
+
+/** Removes the incomplete copies of a job's dead processes, and any that are a day old. Never throws. */
+export async function removeIncompleteCopies(parent: string, job?: string): Promise<void> {
+  try {
+    await fs.access(`${keptFolderIn(parent)}/${COPYING}`);
+    const folder = `${makeKeptFolder(parent)}/${COPYING}`;
+    for (const name of await fs.readdir(folder)) {
+      const [startedAt, owner, pid] = name.split('.');
+      // A second watch may be copying for the same job.
+      const isAbandoned = owner === job && processMark(Number(pid)) === null;
+      if (isAbandoned || Date.now() - Number(startedAt) > 86_400_000) await fs.unlink(`${folder}/${name}`);
+    }
+  } catch {
+    // There are none, or the next job removes them.
+  }
+}
+
+/** Removes a copy that is not needed after all. Never throws. */
+export async function dropCopy(parent: string, copy: ByteName): Promise<void> {
+  await fs.unlink(pathBelow(keptFolderIn(parent), copy)).catch(() => undefined);
+  await noteSpare(parent, copy, false);
+}
+
+export function shownCopy(parent: string, copy: ByteName): string {
+  return shownPath(keptFolderIn(parent), copy);
+}
+
+/** Returns the notice that tells a watch's user where the replaced results are. */
+export function keptResultsText(paths: readonly string[]): string {
+  return `unless the watch has --no-backup or backup = false, what the job has replaced is kept as ${fewNames(paths)}`;
+}
+
+export function fewNames(names: readonly string[]): string {
+  const more = names.length > MAX_NAMES_SHOWN ? ` and ${names.length - MAX_NAMES_SHOWN} more` : '';
+  return names.slice(0, MAX_NAMES_SHOWN).join(', ') + more;
+}
+
+/** Gives a file the first free name of a copy of `stem`, by a hard link or a rename. @returns that name */
+export async function nameAsCopy(file: string | Buffer, folder: string, stem: ByteName): Promise<ByteName> {
+  const short = `${dirname(stem)}/${fitted(basename(stem))}`;
+  for (let madeAt = Date.now(); ; madeAt += 1_000) {
+    const copy = (short + endingOf(madeAt)) as ByteName;
+    if (await tryBackupName(file, pathBelow(folder, copy))) return copy;
+  }
+}
+
+type Naming = (file: string | Buffer) => Promise<ByteName>;
+
+async function keepAll(
+  parent: string,
+  files: readonly Original[],
+  keep: (from: string | Buffer, folder: Buffer, name: Naming) => Promise<ByteName | undefined>,
+): Promise<(ByteName | undefined)[]> {
+  let kept: string | undefined;
+  const folders = new Map<string, boolean>();
+  const keepOne = async ({ name, isLasting, through }: Original): Promise<ByteName | undefined> => {
+    kept ??= makeKeptFolder(parent);
+    const root = kept;
+    const stem = `${isLasting ? 'lasting' : 'spare'}/${name}` as ByteName;
+    const folder = pathBelow(root, dirname(stem) as ByteName);
+    await makeLevels(root, dirname(stem));
+    // The loop ends at '.', the kept folder itself.
+    for (let at: string = stem; at !== '.'; at = dirname(at))
+      folders.set(dirname(at), isLasting || folders.get(dirname(at)) === true);
+    const copy = await keep(through ?? pathBelow(parent, name), folder, (file) => nameAsCopy(file, root, stem));
+    if (copy !== undefined) await noteSpare(parent, copy, true);
+    return copy;
+  };
+  const copies: (ByteName | undefined)[] = [];
+  for (let at = 0; at < files.length; at += COPIES_AT_ONCE) {
+    const batch = files.slice(at, at + COPIES_AT_ONCE);
+    const results = await Promise.allSettled(batch.map(keepOne));
+    copies.push(...results.map((result) => (result.status === 'fulfilled' ? result.value : undefined)));
+    const failed = results.find((result, each) => result.status === 'rejected' && batch[each]?.isLasting === true);
+    if (failed?.status === 'rejected') throw new KeepError(failed.reason, copies);
+  }
+  for (const [folder, isLasting] of folders)
+    await flushFolder(pathBelow(keptFolderIn(parent), folder as ByteName)).catch((error: unknown) => {
+      if (isLasting) throw new KeepError(error, copies);
+    });
+  return copies;
+}
+
+/** A lasting copy has failed. `copies` are those that were made before, in the order of the files. */
+export class KeepError extends Error {
+  constructor(
+    override readonly cause: unknown,
+    readonly copies: readonly (ByteName | undefined)[],
+  ) {
+    super((cause as Error).message);
+  }
+}
+
+async function copyOne(parent: string, from: string | Buffer, name: Naming, job: string): Promise<ByteName> {
+  const folder = `${keptFolderIn(parent)}/${COPYING}`;
+  await makeLevels(keptFolderIn(parent), COPYING);
+  const copy = `${folder}/${Date.now()}.${job}.${process.pid}.${randomUUID()}`;
+  try {
+    const stats = await fs.lstat(from);
+    if (stats.isSymbolicLink()) await fs.symlink(await fs.readlink(from, 'buffer'), copy);
+    else await fs.copyFile(from, copy, fs.constants.COPYFILE_EXCL | fs.constants.COPYFILE_FICLONE);
+    // Some file systems refuse to set times.
+    await fs.lutimes(copy, stats.atime, stats.mtime).catch(() => undefined);
+    if (!stats.isSymbolicLink()) await flushFile(copy);
+    return await name(copy);
+  } finally {
+    await fs.rm(copy, { force: true }).catch(() => undefined);
+  }
+}
+
+/** Creates a folder below `kept` and its parents. Node's recursive mkdir would report a disk error as ENOENT. */
+async function makeLevels(kept: string, name: string): Promise<void> {
+  const parts = name.split('/');
+  for (let depth = 1; depth <= parts.length; depth += 1)
+    await fs.mkdir(pathBelow(kept, parts.slice(0, depth).join('/') as ByteName), 0o700).catch(ignoring('EEXIST'));
+}
+
+/** A shortened name ends with a digest, so that two long names do not share their limit of spare copies. */
+function fitted(name: string): string {
+  if (name.length <= MAX_STEM_BYTES) return name;
+  // The cut may split the last UTF-8 character.
+  const start = name.slice(0, MAX_STEM_BYTES - DIGEST_LENGTH).replace(/[\xc0-\xff][\x80-\xbf]*$/, '');
+  return start + hash('sha256', name).slice(0, DIGEST_LENGTH);
+}
+
+/** Returns a handler that ignores an error with one of these codes, and throws any other. */
+export function ignoring(...codes: readonly string[]): (error: NodeJS.ErrnoException) => undefined {
+  return (error) => {
+    if (!codes.includes(error.code ?? '')) throw error;
+  };
+}
