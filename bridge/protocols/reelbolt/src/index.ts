@@ -21,6 +21,7 @@ export {
   type MessageType,
   PROTOCOL_VERSION,
   type RejectReason,
+  SCOPES,
   SUBPROTOCOL,
 } from './names.js';
 export {
