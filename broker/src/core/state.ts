@@ -114,7 +114,7 @@ export class Core {
   readonly queuedFirings = new Map<string, () => void>();
   /** The connections that watch each job, by job id. */
   readonly subscribers = new Map<string, Set<Peer>>();
-  /** The processes that own steps, by pid and fingerprint. See steps/step-owners.ts. */
+  /** The processes that own steps, by pid and fingerprint. See dispatch/step-owners.ts. */
   readonly stepOwners = new Map<string, StepOwner>();
   /** The connections for which flow control is holding back a finished job's outcome, by job id. */
   readonly owedOutcomes = new Map<string, Set<Peer>>();

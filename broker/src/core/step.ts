@@ -10,6 +10,7 @@
 import type { ErrorCode, Request } from '@reelhost/protocol';
 import { dispatch } from './dispatch/dispatch.js';
 import { sessionUnpinned } from './dispatch/pinned-sources.js';
+import { ownerDisconnected, restoreOwners } from './dispatch/step-owners.js';
 import { type Effect, noRecords, type Records } from './effects.js';
 import { clientLeft } from './handlers/client-holds.js';
 import { jobEnded } from './jobs/end-watch.js';
@@ -31,7 +32,6 @@ import { spaceMeasured } from './sharing/registry.js';
 import { restoreResidents } from './sharing/residents.js';
 import { registerUnstarted } from './sharing/standby.js';
 import { Core, type Degraded, disconnect } from './state.js';
-import { ownerDisconnected, restoreOwners } from './steps/step-owners.js';
 
 /** An event that ../driver.ts reports to the core. Inputs of a connection that has ended are ignored. */
 export type Input =

@@ -1,6 +1,7 @@
 /** Handles `cancel`. The job's end is durable before the executor is asked to stop. */
 
 import { abort, abortSteps, stepInterruption } from '../dispatch/settlement.js';
+import { isAttemptEnding } from '../dispatch/step-owners.js';
 import { hasEnded, runsNow } from '../jobs/executions.js';
 import { jobText } from '../jobs/job-view.js';
 import { markForeign } from '../jobs/ownership.js';
@@ -9,7 +10,6 @@ import type { Execution } from '../model/execution.js';
 import { isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { after, type Core, type RequestOf, refuse, reply } from '../state.js';
-import { isAttemptEnding } from '../steps/step-owners.js';
 import { executionsWithin, isStillStopping } from '../steps/step-records.js';
 import { noteCancel, noteUndelivered } from '../steps/unfinished-steps.js';
 

@@ -10,6 +10,7 @@
 import { type Enqueue, type EnqueueOptions, submissionJobId, usesFault } from '@reelhost/protocol';
 import { labelsOf, submitterOf } from '@reelhost/protocol/internal';
 import { afterDependency, applyTransition, endOutage, jobDue, makeReady, SKIPPED } from '../dispatch/settlement.js';
+import { addOwnedStep } from '../dispatch/step-owners.js';
 import { dependencyFault, failedDependency, isNeedless, link } from '../jobs/dependencies.js';
 import { DEPENDENCY_BYTES } from '../jobs/dependency-results.js';
 import { sameArgs } from '../jobs/job-contents.js';
@@ -77,6 +78,7 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
   if (isForeignSubmitter(core, peer, id)) job.foreign = 'submitted';
   if (step !== undefined) addStep(core, job, step);
   else job.fromJob = scriptOf(core, peer);
+  addOwnedStep(core, job);
   if (session !== null) session.running = job;
   core.counters.enqueued++;
   if (job.step !== null) core.stepCounters.enqueued++;

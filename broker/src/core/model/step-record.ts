@@ -13,7 +13,7 @@ export interface StepTerms {
   /** The names of the steps from the root down to this one. */
   readonly path: readonly string[];
   readonly fingerprint: string | undefined;
-  /** The process with which this step ends, usually its `reelhost` command. See steps/step-owners.ts. */
+  /** The process with which this step ends, usually its `reelhost` command. See dispatch/step-owners.ts. */
   readonly owner?: HostProcess | undefined;
 }
 

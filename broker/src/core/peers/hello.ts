@@ -7,6 +7,7 @@
  */
 
 import { EXTENSION, type Hello, type ResumeEntry } from '@reelhost/protocol';
+import { ownerConnected } from '../dispatch/step-owners.js';
 import { stopExecution } from '../jobs/executions.js';
 import { reconcileLeftovers } from '../jobs/holds.js';
 import { identityOf, mayInherit } from '../model/identity.js';
@@ -15,7 +16,6 @@ import { resumableExecutions } from '../settings.js';
 import { recordReturn } from '../sharing/kept-ops.js';
 import { identify } from '../sharing/policy.js';
 import { after, type Core, disconnect, log, reply } from '../state.js';
-import { ownerConnected } from '../steps/step-owners.js';
 import { endForgotten, resumeExecution } from './absent-executors.js';
 
 export function peerConnected(core: Core, id: number, socket: string | null, isForeign: boolean): void {

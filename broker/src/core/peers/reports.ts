@@ -7,6 +7,7 @@
 import type { Failed, FailureReport } from '@reelhost/protocol';
 import { coordinatorWait } from '../dispatch/coordinator-wait.js';
 import { afterFailure, brokerError, endExecution, interrupt } from '../dispatch/settlement.js';
+import { checkOwners } from '../dispatch/step-owners.js';
 import { holdTimeLimit } from '../dispatch/time-limits.js';
 import { freeExecution } from '../jobs/executions.js';
 import { releaseHold } from '../jobs/holds.js';
@@ -21,7 +22,6 @@ import { coordinate, freeSlots } from '../sharing/coordinators.js';
 import { awaitsFirstRegistration } from '../sharing/kept-ops.js';
 import { withdraw } from '../sharing/registry.js';
 import { after, type Core, log, loggedIds, type RequestOf, refuse, reply } from '../state.js';
-import { checkOwners } from '../steps/step-owners.js';
 import { repeatFailedSteps } from '../steps/step-replay.js';
 import { whyUnfinished } from '../steps/unfinished-steps.js';
 import { countUnannouncedStop } from './unannounced-stops.js';

@@ -13,7 +13,6 @@ import { hasFailed, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { pathKey, type StepCourse, type StepRecord, type StepTerms, stepTitle } from '../model/step-record.js';
 import { type Core, log } from '../state.js';
-import { addOwnedStep } from './step-owners.js';
 import { countSteps, ledgerOf, linkStep, recordStep } from './step-records.js';
 import { isReplayable, newRun, recordRefusal, recordReplay } from './step-replay.js';
 import { noteMissingStep } from './unfinished-steps.js';
@@ -129,7 +128,6 @@ export function addStep(core: Core, job: Job, { terms, record, origin, old }: Ne
   job.step = terms;
   job.newPriority = core.jobs.get(terms.parent)?.priority || null;
   linkStep(core, job);
-  addOwnedStep(core, job);
   const ledger = ledgerOf(core, terms.root);
   recordStep(core, { ...record, course: { ...newRun(ledger, ledger.records.get(record.path)), ...origin } });
 }

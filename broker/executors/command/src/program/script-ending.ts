@@ -3,7 +3,6 @@ import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
 import { markEnding } from '@reelhost/daemon/output/ending-marker';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import type { TaskContext } from '@reelhost/sdk';
-import type { CommandHost } from './program-run.js';
 
 export interface ScriptEnding {
   /** Call this before a signal that is sent for another reason than the job's abort. */
@@ -15,7 +14,10 @@ export interface ScriptEnding {
  * Sets the job's marker when the job is aborted, or when a shutdown signals this process and so probably the script.
  * Call it before `runChild`, so that the marker precedes the signal of an abort.
  */
-export function announceEnding(host: CommandHost, job: TaskContext): ScriptEnding {
+export function announceEnding(
+  host: { readonly stopping?: AbortSignal; isShuttingDown(): boolean },
+  job: TaskContext,
+): ScriptEnding {
   const stateDir = stateDirOf(job.terms);
   const set = (isSet: boolean): void => {
     if (stateDir !== undefined) markEnding(outputDirOf(stateDir), job.jobId, isSet);

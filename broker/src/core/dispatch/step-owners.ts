@@ -8,7 +8,6 @@
  */
 
 import type { Hello } from '@reelhost/protocol';
-import { abortSteps, stepInterruption } from '../dispatch/settlement.js';
 import { executionOf, stopExecution } from '../jobs/executions.js';
 import { findJob } from '../lookup.js';
 import type { Hold } from '../model/hold.js';
@@ -17,7 +16,8 @@ import { isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import type { StepOwner } from '../model/step-record.js';
 import { after, type Core, isDead, log } from '../state.js';
-import { belongsTo, executionsWithin } from './step-records.js';
+import { belongsTo, executionsWithin } from '../steps/step-records.js';
+import { abortSteps, stepInterruption } from './settlement.js';
 
 /** The first poll comes quickly, because a dying process closes its socket only a moment before it is gone. */
 const FIRST_POLL_MS = 2;
