@@ -1,5 +1,6 @@
 /** An encode of piped input that does not finish keeps its outputs. The test itself is the camera. */
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { requires, until } from '@reelhost/fixtures/harness';
@@ -108,6 +109,18 @@ describe('an encode of piped input', { timeout: 120_000 }, () => {
     const kept = keptPath((await ended).err);
     expect(fs.readdirSync(kept)).toEqual(['new']);
     expect(framesOf(join(kept, 'new/live.m3u8'))).toBeGreaterThan(FRAMES / 3);
+  });
+
+  test('that writes no file stops at once, even if nothing reads its standard output', async () => {
+    const { child, ended } = user.start('run', '--', '-probesize', '50k', '-i', '-', '-c', 'copy', '-f', 'nut', '-');
+    child.stdin.on('error', () => undefined).write(film);
+    await once(child.stdout, 'data');
+    child.stdout.pause();
+    const [id] = fs.readdirSync(at('home/state/work'));
+    // The film does not fit into the pipes, so ffmpeg comes to wait in a write, which SIGTERM does not end.
+    const { stopped } = JSON.parse(await user.ok('cancel', '--json', id));
+    child.stdout.resume();
+    expect([stopped, (await ended).err]).toEqual([true, expect.stringContaining('no output was written')]);
   });
 
   test('keeps a complete output that cannot get its name', async () => {

@@ -203,7 +203,8 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
     // Strip the path of the folder of input links from the log, so that the log names the inputs as the user did.
     if (links !== undefined) renamed.typed.set(`${links}/`, '');
     checkInput();
-    const command = { verdict, renamed, shown, links, run: runIn(folder, coordinator, links, shown) };
+    const run = { ...runIn(folder, coordinator, links, shown), keepsFiles: recording !== undefined };
+    const command = { verdict, renamed, shown, links, run };
     const end = await encode(coordinator, command, checkInput);
     const stderrTail = withTypedNames(end.stderrTail, renamed);
     if (end.exitCode !== 0) {
@@ -275,7 +276,6 @@ function runIn(
   return {
     files: folderFiles(folder, { ...own, hostReserveBytes }),
     sessionDir: folder,
-    keepsFiles: isRecording(order.pipes),
     maxOutputBytes: Number.POSITIVE_INFINITY,
     hostReserveBytes,
     cache: services.sourceCache?.(context.terms),

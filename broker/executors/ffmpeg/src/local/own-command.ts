@@ -7,7 +7,6 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { jobFile, type LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
-import { isRecording } from '@reelhost/daemon/contracts/recordings';
 import { hasProcessEnded } from '@reelhost/daemon/platform/processes';
 import { failureReason } from '@reelhost/media';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
@@ -74,7 +73,7 @@ const DEVICES = new Map(['stdin', 'stdout', 'stderr'].map((name, fd) => [`/dev/$
 export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Promise<CommandEnd> {
   const { order, services } = job;
   const { verdict, renamed, shown, links } = command;
-  const stop = isRecording(order.pipes) ? new RecordingStop(command.run.signal, services.hold) : undefined;
+  const stop = command.run.keepsFiles === true ? new RecordingStop(command.run.signal, services.hold) : undefined;
   const run = stop === undefined ? command.run : { ...command.run, signal: stop.signal };
   const { global, files } = verdict.model;
   const devices = devicesFor(verdict.model, services.gpu, true);

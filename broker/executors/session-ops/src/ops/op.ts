@@ -67,7 +67,7 @@ export interface OpRun<S extends Services = Services> {
   files: SessionFiles;
   /** The session's folder, for programs that work in it. */
   sessionDir: string;
-  /** True if the files of a program that has exceeded a limit must stay, because it cannot make them again. */
+  /** True if the files of a program that is stopped or exceeds a limit must stay, because it cannot make them again. */
   keepsFiles?: boolean;
   /** The job's own size limit for a file, from its `limits`, in bytes. */
   maxOutputBytes: number;
