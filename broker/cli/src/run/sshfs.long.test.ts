@@ -1,6 +1,6 @@
 /** A real sshfs loses its connection while a read is under way. That read ends the file without any error. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { descendantsOf, requires, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ChunkHost, LONG_WAIT } from '../../tests/chunk-host.js';
@@ -24,7 +24,9 @@ server.stdout.on('data', (data) => {
 `;
 
 // The host starts in a mount namespace of its own, where `dd` drops every error, as that of uutils does at a close.
-const WITHOUT_DD = ['unshare', '--mount', 'sh', '-c', 'mount --bind /bin/true /bin/dd && exec "$@"', 'sh'];
+// It runs on a copy of Node, which a test can remove.
+const NODE = host.path('node');
+const LAUNCH = 'mount --bind /bin/true /bin/dd && shift && exec "$0" "$@"';
 const canRun = requires('faulty-disk', 'program:sshfs', 'program:sshd', 'program:unshare', 'system-ffmpeg');
 
 describe.runIf(canRun)('on sshfs', { timeout: LONG_WAIT.timeoutMs }, () => {
@@ -38,7 +40,8 @@ describe.runIf(canRun)('on sshfs', { timeout: LONG_WAIT.timeoutMs }, () => {
     writeFileSync(host.path('relay.cjs'), RELAY, { mode: 0o755 });
     const options = `reconnect,ssh_command=${host.path('relay.cjs')}`;
     execFileSync('sshfs', ['-o', options, `share:${host.path('backing')}`, share], { stdio: 'ignore' });
-    host.launcher = WITHOUT_DD;
+    copyFileSync(process.execPath, NODE);
+    host.launcher = ['unshare', '--mount', 'sh', '-c', LAUNCH, NODE];
     await host.reelhost('run -- -i small.mp4 -c copy first.mkv');
     return () => spawnSync('umount', ['--lazy', share]);
   }, LONG_WAIT.timeoutMs);
@@ -69,5 +72,13 @@ describe.runIf(canRun)('on sshfs', { timeout: LONG_WAIT.timeoutMs }, () => {
   it('encodes from a steady mount', async () => {
     expect(await host.reelhost('run -- -i', 'my share/in.mkv', '-c', 'copy', 'steady.mkv')).toMatchObject({ code: 0 });
     expect(await host.differences('backing/in.mkv', 'steady.mkv')).toEqual([]);
+  });
+
+  it('encodes from a steady mount after an upgrade has removed the Node of the host', async () => {
+    const { pid } = JSON.parse(readFileSync(host.path('h/state/up.status.json'), 'utf8'));
+    host.launcher = [];
+    rmSync(NODE);
+    expect(await host.reelhost('run -- -i', 'my share/in.mkv', '-c', 'copy', 'later.mkv')).toMatchObject({ code: 0 });
+    expect(JSON.parse(readFileSync(host.path('h/state/up.status.json'), 'utf8')).pid).toBe(pid);
   });
 });

@@ -10,11 +10,11 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { SHARED_FLAG, type TaskNews, type TaskOrder } from '@reelhost/daemon/contracts/task-process';
 import { niced } from '@reelhost/daemon/platform/nice';
 import { NICENESS } from '@reelhost/daemon/platform/niceness';
+import { ownNode } from '@reelhost/daemon/platform/own-node';
 import { COMMAND_FILE } from '../../command-file.js';
 import { PARENT_PIPE_VARIABLE } from '../../config/parent-pipe.js';
 import type { PartPlan } from '../../config/part.js';
 import type { PartExit } from '../../core/supervisor/supervision.js';
-import { ownNode } from '../os/own-node.js';
 import { isForExecutors } from '../plan/executor-plan.js';
 
 /** The leading arguments of every task that runs in the shared process. */

@@ -8,6 +8,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
 import { RETRY_FAULTS_VARIABLE } from '@reelhost/daemon/contracts/fault-retry';
+import { ownNode } from '@reelhost/daemon/platform/own-node';
 import type { PartPlan, PartView } from '../../config/part.js';
 import { isFolder } from '../../config/paths.js';
 import {
@@ -25,7 +26,6 @@ import {
 } from '../../core/supervisor/supervision.js';
 import { ExecutorContainer } from '../os/executor-container.js';
 import { chooseSocket } from '../os/executor-sockets.js';
-import { ownNode } from '../os/own-node.js';
 import { type LoadView, overdueText, ResidentProcess } from '../os/resident-process.js';
 import { endGroup, signal } from '../os/signals.js';
 import { commandOf, lowerPriority } from './cpu-priority.js';

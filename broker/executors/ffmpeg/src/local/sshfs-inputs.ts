@@ -9,6 +9,7 @@ import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { DISK_ERRORS } from '@reelhost/daemon/fs/disk-errors';
 import { liesOnMount, listMounts } from '@reelhost/daemon/platform/mounts';
+import { ownNode } from '@reelhost/daemon/platform/own-node';
 import { systemPath } from '@reelhost/daemon/platform/system-folders';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import type { ShownFile } from '../sandbox/sandbox.js';
@@ -18,7 +19,7 @@ const SSHFS = 'fuse.sshfs';
 const UNCHECKED = 'the check of its sshfs connection did not finish';
 
 /**
- * A shell script that opens a file, prints an empty line, and waits for the end of stdin. It then becomes Node (`$2`),
+ * A shell script that opens a file, prints an empty line, and reads the path of Node. It then becomes that Node,
  * which closes the file and prints the error code or an empty line. No system tool is sure to report that error: the
  * `dd` of uutils drops it. The script ignores signals so that a shutdown does not end it early.
  */
@@ -28,8 +29,8 @@ file=$1
 if [ -d "$file" ]; then file=$(find "$file" -type f -print -quit); fi
 [ -f "$file" ] && exec 3<"$file" || exit
 echo
-read -r _
-exec "$2" -p 'try { fs.closeSync(3); "" } catch (error) { error.code }'`;
+IFS= read -r node
+exec "$node" -p 'try { fs.closeSync(3); "" } catch (error) { error.code }'`;
 
 /**
  * Matches logos, subtitles, fonts and colour tables. ffmpeg reads them as it starts, so a later reconnection does no
@@ -65,7 +66,7 @@ export async function whileOpen<T>(
 ): Promise<{ end: T; lost?: FileError }> {
   if (input === undefined) return { end: await work() };
   const env = { PATH: systemPath(), LC_ALL: 'C' };
-  const argv = ['-c', HOLD, 'sh', input.path, process.execPath];
+  const argv = ['-c', HOLD, 'sh', input.path];
   const shell = spawn('/bin/sh', argv, { cwd: '/', env, stdio: ['pipe', 'pipe', 'ignore'] });
   // Ignore the shell's errors, because ffmpeg itself reports an input that cannot be opened.
   shell.on('error', () => undefined).stdin.on('error', () => undefined);
@@ -78,7 +79,8 @@ export async function whileOpen<T>(
   try {
     const isOpen = (await nextLine()) !== undefined;
     const outcome = await whileOpen(others, signal, work);
-    shell.stdin.end();
+    // Look for Node only now, because an upgrade may have removed it during the encode.
+    shell.stdin.end(ownNode());
     const report = await nextLine();
     const { name } = input;
     if (isOpen && report === undefined) return { ...outcome, lost: { name, reason: UNCHECKED, code: undefined } };
