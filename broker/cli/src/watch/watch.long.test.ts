@@ -117,7 +117,7 @@ it('encodes new files, waits for growing ones, reports failures, and changes no 
   const before = statSync(path('in-out', "it's 100% [a].mov")).size;
   writeFileSync(path('in', "it's 100% [a].mov"), other);
   await watch.told('done', "it's 100% [a].mov", 2);
-  expect(names('in-out')).toHaveLength(3);
+  expect(names('in-out').filter((name) => !name.startsWith('.reelhost-kept-'))).toHaveLength(3);
   expect(statSync(path('in-out', "it's 100% [a].mov")).size).not.toBe(before);
 
   expect(readFileSync(path('in', "it's 100% [a].mov")).equals(other)).toBe(true);

@@ -9,7 +9,6 @@ import { hash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
-import { parseValues } from '../program/arguments.js';
 
 /** What makes two jobs the same. */
 export interface JobKey {
@@ -45,8 +44,9 @@ export class DeliveredFiles {
     private readonly key: JobKey,
   ) {
     this.#file = join(stateDir, FOLDER, digest(folder));
-    const values = Object.entries(parseValues(key.rawArgs) ?? {}).sort(([a], [b]) => (a < b ? -1 : 1));
-    this.#job = digest([key.task, values, key.cwd]);
+    const values = Object.entries(JSON.parse(key.rawArgs) ?? {}).sort(([a], [b]) => (a < b ? -1 : 1));
+    // Parsing rounds long numbers, such as seeds, so their digits count too.
+    this.#job = digest([key.task, values, key.rawArgs.match(/\d{16,}/g), key.cwd]);
   }
 
   makerOf(name: string, mark: string): Maker {

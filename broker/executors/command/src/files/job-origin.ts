@@ -1,6 +1,4 @@
-/** Finds out who submitted a job, and when. */
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
-import { type KeepOrder, WatchedJob } from '@reelhost/daemon/contracts/watched-job';
+/** Asks the broker who submitted a job, and when. */
 import { BrokerClient, type TaskContext } from '@reelhost/sdk';
 import { pathOf } from './path-arguments.js';
 
@@ -14,16 +12,6 @@ interface JobFacts {
   readonly created_at?: number | null;
   readonly started_at?: number | null;
   readonly completed_at?: number | null;
-}
-
-/** Returns the order with which a watch of the host's owner has submitted this job. @throws if it cannot be read */
-export function watchedJobOf(
-  job: Pick<TaskContext, 'jobId'> & Partial<Pick<TaskContext, 'terms' | 'isForeign'>>,
-): { readonly files: WatchedJob; readonly order: KeepOrder } | undefined {
-  const stateDir = stateDirOf(job.terms);
-  const files = stateDir === undefined || job.isForeign === true ? undefined : new WatchedJob(stateDir, job.jobId);
-  const order = files?.readOrder();
-  return files && order && { files, order };
 }
 
 /** Whether a watch has submitted this job or one of its ancestors. @throws if the broker cannot say */

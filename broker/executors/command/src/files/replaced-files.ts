@@ -20,8 +20,8 @@ import { originRule } from '@reelhost/daemon/kept/task-copies';
 import { flushFolder } from '@reelhost/daemon/platform/flush';
 import type { TaskContext } from '@reelhost/sdk';
 import { DeliveredFiles } from './delivered-files.js';
-import { watchedJobOf } from './job-origin.js';
 import { MAX_OUTPUTS } from './output-rule.js';
+import { watchedJobOf } from './watch-order.js';
 
 export type DeliveringJob = Pick<TaskContext, 'jobId' | 'task' | 'umask'> &
   Partial<Pick<TaskContext, 'rawArgs' | 'cwd' | 'terms' | 'isForeign'>>;

@@ -119,8 +119,10 @@ describe.runIf(isUsable)('a granted folder that gets the outputs', SLOW, () => {
     desk.write('work/a.log', 'old\0');
     const options = { args: { out: 'a' }, flags: ['--working-dir', desk.path('work')] };
     const { result } = await desk.run(sh('printf new >scratch; cp scratch a.txt; : >"$1.log"', '{out}'), options);
-    expect(result.warnings.join('\n')).toMatch(/^not kept: scratch; .*\nreplaced a\.log, a\.txt in /);
-    expect(readdirSync(desk.path('work')).sort()).toEqual(['a.log', 'a.txt']);
+    expect(result.warnings.join('\n')).toMatch(
+      /^not kept: scratch; .*\nreplaced a\.log \(backup: \S+\), a\.txt \(backup: \S+\) in /,
+    );
+    expect(readdirSync(desk.path('work')).sort()).toEqual([`.reelhost-kept-${process.getuid?.()}`, 'a.log', 'a.txt']);
     expect(readFileSync(desk.path('work/a.txt'), 'utf8')).toBe('new');
   });
 });

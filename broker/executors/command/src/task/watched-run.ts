@@ -2,7 +2,7 @@
 import { answersSoon, waitForDisks } from '@reelhost/daemon/fs/disk-wait';
 import type { runScript } from '@reelhost/daemon/platform/fixed-script';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
-import { watchedJobOf } from '../files/job-origin.js';
+import { watchedJobOf } from '../files/watch-order.js';
 
 /** Calls `work`, which must not end before the program has. @throws TaskError `file_error` if a lasting copy fails */
 export async function keepingResults<Result>(
