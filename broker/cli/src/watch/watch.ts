@@ -54,7 +54,7 @@ const UNCONFINED = '/sandbox';
 
 /**
  * Runs a watch until it is stopped or, with `--once`, until it has processed all files.
- * @returns the exit code, which is 1 under `--once` if a file has failed or the folder holds a failed one, and otherwise 0
+ * @returns the exit code, which is 0, or under `--once` 130 after a stop and 1 if a file has failed in any run
  */
 export async function watch(folder: string, words: readonly string[], options: WatchOptions): Promise<number> {
   const feed = feedOf(words, { ...options, wait: options.once });
@@ -101,7 +101,7 @@ class Watcher {
   stop(): void {
     if (this.#isStopped) process.exit(INTERRUPTED);
     // Exit without waiting for a host that is still starting, because the watch's state is already on disk.
-    if (this.#isOpening) process.exit(ExitCode.done);
+    if (this.#isOpening) process.exit(this.#stoppedCode);
     this.#isStopped = true;
     this.#stopping.abort();
     this.#wake();
@@ -112,7 +112,13 @@ class Watcher {
     await this.#poll()
       .finally(() => this.#backlog.close())
       .finally(() => this.#leaveHost());
-    return this.setup.options.once === true && this.#backlog.hasFailures ? ExitCode.unexpected : ExitCode.done;
+    if (this.#isStopped) return this.#stoppedCode;
+    return this.#backlog.hasFailures ? ExitCode.unexpected : ExitCode.done;
+  }
+
+  /** A script may remove its inputs after `--once` has exited with 0. For any other watch, a stop is the normal end. */
+  get #stoppedCode(): number {
+    return this.setup.options.once === true ? INTERRUPTED : ExitCode.done;
   }
 
   async #poll(): Promise<void> {
