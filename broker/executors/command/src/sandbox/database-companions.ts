@@ -6,6 +6,7 @@ import { lstat, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { companionsOf } from '../files/sqlite-files.js';
+import { holdLog } from './database-lock.js';
 import type { JobView } from './job-view.js';
 
 /** The offset in a database that SQLite locks for as long as a transaction uses the rollback journal. */
@@ -22,7 +23,13 @@ export async function showCompanions(view: JobView, files: readonly string[]): P
   for (const file of new Set(files)) {
     // A visible folder is better than a mount, because it also shows the companions that come and go later.
     if (!view.layout.has(file) || view.layout.mountOf(dirname(file))?.kind === 'shown') continue;
-    for (const { path, suffix } of await companionsOf(file)) {
+    let companions = await companionsOf(file);
+    if (companions.some(({ suffix }) => suffix === '-wal')) {
+      // A mount would outlast the log's deletion, and SQLite would mix its old pages with the database's newer ones.
+      await holdLog(await view.keepOpen(file));
+      companions = await companionsOf(file);
+    }
+    for (const { path, suffix } of companions) {
       if (view.layout.mountOf(path)?.path === path) continue;
       if (suffix === '-journal' && (await hasLiveWriter(file, path))) continue;
       await view.show(path, true).catch((error: NodeJS.ErrnoException) => {

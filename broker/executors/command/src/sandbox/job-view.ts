@@ -35,6 +35,7 @@ export class JobView {
   readonly handles: FileHandle[] = [];
   /** A handle on the real folder of `out`. It must never be passed to the sandbox. */
   #outFolder: FileHandle | undefined;
+  readonly #keptOpen: FileHandle[] = [];
   readonly #sources = new Map<FileHandle, string>();
 
   constructor(readonly layout: Layout) {}
@@ -142,6 +143,13 @@ export class JobView {
     return String(SANDBOX_FDS.files + this.handles.push(handle) - 1);
   }
 
+  /** Opens a real path for reading, until the view is closed. The sandbox does not get the descriptor. */
+  async keepOpen(real: string): Promise<FileHandle> {
+    const handle = await open(real, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW);
+    this.#keptOpen.push(handle);
+    return handle;
+  }
+
   /** Whether a file has been replaced, moved or removed since it was opened. bubblewrap refuses to mount it then. */
   async isOutdated(): Promise<boolean> {
     const found = await Promise.all([...this.#sources].map(([handle, source]) => isAt(pathOf(handle), source)));
@@ -149,7 +157,8 @@ export class JobView {
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.handles.splice(0), this.#outFolder].map((handle) => handle?.close()));
+    const handles = [...this.handles.splice(0), ...this.#keptOpen.splice(0), this.#outFolder];
+    await Promise.all(handles.map((handle) => handle?.close()));
   }
 
   /**
