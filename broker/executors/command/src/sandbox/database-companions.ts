@@ -49,6 +49,8 @@ async function hasLiveWriter(database: string, journal: string): Promise<boolean
   const changedAt = async (): Promise<bigint | undefined> =>
     (await lstat(journal, { bigint: true }).catch(throwIfDiskError))?.ctimeNs;
   const before = await changedAt();
+  // A writer has just committed, so any journal that comes next is its own too.
+  if (before === undefined) return true;
   // Compare only the inode, because the kernel lists another device number than `stat` on Btrfs and overlays.
   const { ino } = await lstat(database, { bigint: true });
   const locks = await readFile('/proc/locks', 'latin1').catch(() => '');
