@@ -27,7 +27,9 @@ const ATTRIBUTE = /\s(\w+)="([^"]*)"/g;
 const FIELD = /\$(?:(RepresentationID|Number|Bandwidth|Time)(?:%0(\d\d?)d)?)?\$/g;
 const ENTITIES: Attributes = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
 
-export function entriesOf(text: string): PlaylistEntries {
+export function entriesOf(content: string): PlaylistEntries {
+  // This also removes a byte order mark.
+  const text = content.trimStart();
   if (text.startsWith('<')) return { entries: dashEntries(text), isStream: true };
   const lines = text.split(/\r?\n/).filter((line) => line !== '');
   if (text.startsWith('ffconcat')) return { entries: lines.flatMap(concatEntry), isStream: false };
