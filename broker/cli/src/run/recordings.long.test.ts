@@ -10,6 +10,8 @@ import { User } from '../../tests/user.js';
 const KEPT = `.reelhost-kept-${process.getuid()}`;
 const FRAMES = 250;
 const SOURCE = `-v error -f lavfi -i testsrc=d=10,noise=alls=20:allf=t -c:v libx264 -preset ultrafast -g 25 -f nut -`;
+/** A single frame does not fit into the pipes, so without a reader ffmpeg waits in a write, which SIGTERM does not end. */
+const HUGE_FRAMES = '-s 1920x1080 -f rawvideo -'.split(' ');
 const user = new User();
 const at = (name: string) => join(user.dir, name);
 const sh = (script: string) => user.spawn('sh', '-c', script).ended;
@@ -112,15 +114,26 @@ describe('an encode of piped input', { timeout: 120_000 }, () => {
   });
 
   test('that writes no file stops at once, even if nothing reads its standard output', async () => {
-    const { child, ended } = user.start('run', '--', '-probesize', '50k', '-i', '-', '-c', 'copy', '-f', 'nut', '-');
+    const { child, ended } = user.start('run', '--', '-probesize', '50k', '-i', '-', ...HUGE_FRAMES);
     child.stdin.on('error', () => undefined).write(film);
     await once(child.stdout, 'data');
     child.stdout.pause();
     const [id] = fs.readdirSync(at('home/state/work'));
-    // The film does not fit into the pipes, so ffmpeg comes to wait in a write, which SIGTERM does not end.
     const { stopped } = JSON.parse(await user.ok('cancel', '--json', id));
     child.stdout.resume();
     expect([stopped, (await ended).err]).toEqual([true, expect.stringContaining('no output was written')]);
+  });
+
+  test('names the kept folder while ffmpeg is slow to stop, so that a second Ctrl-C does not hide it', async () => {
+    const outputs = ['-c', 'copy', 'slow.mkv', ...HUGE_FRAMES];
+    const { child, ended, says } = user.start('run', '--', '-probesize', '50k', '-i', '-', ...outputs);
+    child.stdin.on('error', () => undefined).write(film);
+    await once(child.stdout, 'data');
+    child.stdout.pause();
+    child.kill('SIGINT');
+    await says(`will be in ${KEPT}/ beside the output`);
+    child.stdout.resume();
+    expect(framesOf(keptPath((await ended).err))).toBeGreaterThan(0);
   });
 
   test('keeps a complete output that cannot get its name', async () => {

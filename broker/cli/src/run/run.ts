@@ -202,6 +202,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
         'the encode is done, but its standard output did not reach this command; run it again',
       );
     const isUnfinished = outcome.state !== 'completed' && isRecording(pipes.order);
+    if (isUnfinished) line.clear();
     const kept = isUnfinished ? await awaitKeptRecording(stateDir, id) : undefined;
     // Keep a step's log file, so that a replay can print it again for a script that reads measurements from it.
     const isLogShown = await (isNested ? log.drain() : log.finish());
