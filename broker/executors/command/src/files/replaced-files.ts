@@ -51,9 +51,9 @@ export class ReplacedFiles {
   ) {
     const watched = watchedJobOf(job);
     const out = watched?.order.out?.folder;
-    const isBelowOut = out !== undefined && isWithin(folder, out);
-    this.#watched = isBelowOut || watched?.order.keepsNothing === true ? watched : undefined;
-    this.#parent = isBelowOut ? out : folder;
+    this.#watched = out !== undefined || watched?.order.keepsNothing === true ? watched : undefined;
+    // A subfolder of the watch's output folder may be a link to another place.
+    this.#parent = out !== undefined && isWithin(folder, out) ? out : folder;
     const { task, rawArgs, cwd } = job;
     const stateDir = stateDirOf(job.terms);
     // The folder of a session is new for each job, so a record of it would only take space.
