@@ -167,6 +167,22 @@ test('a correction stays lasting although a job has rewritten it with the same b
   expect(keptTexts(dir)).toEqual({ 'lasting/a.txt.~1~': 'corrected' });
 });
 
+test("the owner's file stays the owner's if a job's copies are settled twice", async () => {
+  write('a.txt', 'mine');
+  const job = new WatchedJob(join(dir, 'state'), 'job');
+  const order = { out: { folder: dir, name: 'a', others: [] }, known: { results: [] }, hasLeft: false };
+  job.writeOrder(order);
+  await copyBeforeJob(job, order);
+  const unsettled = job.readReport();
+  await settleCopies(job, order);
+  // A second watch has read this report too, or a full disk has refused the next one.
+  job.writeReport(unsettled);
+  await settleCopies(job, order);
+  expect(job.readReport().kept).toEqual([]);
+  await runJob(() => write('a.txt', 'new'), job.readReport().known);
+  expect(keptTexts(dir)).toEqual({ 'lasting/a.txt.~1~': 'mine' });
+});
+
 test('a spare copy is not made if it would take much of the free space', async () => {
   const known = await runJob(() => write('a.txt', '12345'));
   setFree(20);

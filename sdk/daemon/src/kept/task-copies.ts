@@ -192,11 +192,13 @@ async function withinLimits(files: readonly Candidate[]): Promise<Candidate[]> {
 async function dropIfEqual(parent: string, { name, mark, copy }: EarlierFile): Promise<boolean> {
   const path = pathBelow(parent, name);
   const now = await entryAt(path);
-  if (now === undefined || copy === undefined) return now !== undefined && markOf(now) === mark;
+  if (now === undefined) return false;
+  if (copy === undefined) return markOf(now) === mark;
   const kept = pathBelow(keptFolderIn(parent), copy);
   const isEqual = mark.startsWith(`${now.size}:`) && (await hasSameContent(path, kept, now).catch(() => false));
   if (isEqual) await dropCopy(parent, copy);
-  return isEqual;
+  // Another process may have dropped the copy already.
+  return isEqual || (markOf(now) === mark && (await entryAt(kept)) === undefined);
 }
 
 async function hasSameContent(path: Buffer, copy: Buffer, stats: BigIntStats): Promise<boolean> {
