@@ -183,6 +183,16 @@ test("the owner's file stays the owner's if a job's copies are settled twice", a
   expect(keptTexts(dir)).toEqual({ 'lasting/a.txt.~1~': 'mine' });
 });
 
+test('dropped copies leave no folders, and fail no job that copies into the same ones', async () => {
+  const names = Array.from({ length: 8 }, (_, at) => `films/new/${at}`);
+  for (const name of names) write(`${name}.nfo`, 'mine');
+  const repeat = async (name: string) => {
+    for (let run = 0; run < 10; run += 1) await runJob(() => {}, undefined, { out: { folder: dir, name, others: [] } });
+  };
+  await Promise.all(names.map(repeat));
+  expect(fs.readdirSync(`${keptFolderIn(dir)}/lasting`)).toEqual([]);
+});
+
 test('a spare copy is not made if it would take much of the free space', async () => {
   const known = await runJob(() => write('a.txt', '12345'));
   setFree(20);

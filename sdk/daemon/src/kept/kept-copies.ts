@@ -28,6 +28,7 @@ const MAX_STEM_BYTES = 255 - endingOf(0).length;
 const DIGEST_LENGTH = 8;
 const COPIES_AT_ONCE = 16;
 const MAX_NAMES_SHOWN = 5;
+const MAX_NAMING_TRIES = 20;
 /** The subfolder for incomplete copies. */
 const COPYING = 'copying';
 
@@ -37,8 +38,8 @@ const COPYING = 'copying';
  * @returns for each file, the path of its copy below the kept folder, or undefined if a spare copy has failed
  */
 export function moveToKept(parent: string, files: readonly Original[]): Promise<(ByteName | undefined)[]> {
-  return keepAll(parent, files, async (from, folder, name) => {
-    const isSameDisk = (await fs.lstat(from)).dev === (await fs.lstat(folder)).dev;
+  return keepAll(parent, files, async (from, name) => {
+    const isSameDisk = (await fs.lstat(from)).dev === (await fs.lstat(keptFolderIn(parent))).dev;
     // Two bind mounts of one disk have the same device, but allow no rename either.
     const moved = isSameDisk ? await name(from).catch(ignoring('EXDEV')) : undefined;
     return moved ?? copyOne(parent, from, name, randomUUID());
@@ -56,7 +57,7 @@ export function copyToKept(
   job: string,
   signal?: AbortSignal,
 ): Promise<(ByteName | undefined)[]> {
-  return keepAll(parent, files, async (from, _, name) => {
+  return keepAll(parent, files, async (from, name) => {
     signal?.throwIfAborted();
     const exists = (await fs.lstat(from).catch(ignoring('ENOENT'))) !== undefined;
     return exists ? copyOne(parent, from, name, job) : undefined;
@@ -79,9 +80,15 @@ export async function removeIncompleteCopies(parent: string, job?: string): Prom
   }
 }
 
-/** Removes a copy that is not needed after all. Never throws. */
+/** Removes a copy that is not needed after all, and the folders that this leaves empty. Never throws. */
 export async function dropCopy(parent: string, copy: ByteName): Promise<void> {
-  await fs.unlink(pathBelow(keptFolderIn(parent), copy)).catch(() => undefined);
+  const kept = keptFolderIn(parent);
+  try {
+    await fs.unlink(pathBelow(kept, copy));
+    for (let at = dirname(copy); at.includes('/'); at = dirname(at)) await fs.rmdir(pathBelow(kept, at as ByteName));
+  } catch {
+    // Somebody else has removed the copy, or its folder holds others.
+  }
   await noteSpare(parent, copy, false);
 }
 
@@ -113,7 +120,7 @@ type Naming = (file: string | Buffer) => Promise<ByteName>;
 async function keepAll(
   parent: string,
   files: readonly Original[],
-  keep: (from: string | Buffer, folder: Buffer, name: Naming) => Promise<ByteName | undefined>,
+  keep: (from: string | Buffer, name: Naming) => Promise<ByteName | undefined>,
 ): Promise<(ByteName | undefined)[]> {
   let kept: string | undefined;
   const folders = new Map<string, boolean>();
@@ -121,13 +128,12 @@ async function keepAll(
     kept ??= makeKeptFolder(parent);
     const root = kept;
     const stem = `${isLasting ? 'lasting' : 'spare'}/${name}` as ByteName;
-    const folder = pathBelow(root, dirname(stem) as ByteName);
-    await makeLevels(root, dirname(stem));
+    const copy = await keep(through ?? pathBelow(parent, name), (file) => nameInNewFolders(file, root, stem));
+    if (copy === undefined) return undefined;
     // The loop ends at '.', the kept folder itself.
     for (let at: string = stem; at !== '.'; at = dirname(at))
       folders.set(dirname(at), isLasting || folders.get(dirname(at)) === true);
-    const copy = await keep(through ?? pathBelow(parent, name), folder, (file) => nameAsCopy(file, root, stem));
-    if (copy !== undefined) await noteSpare(parent, copy, true);
+    await noteSpare(parent, copy, true);
     return copy;
   };
   const copies: (ByteName | undefined)[] = [];
@@ -143,6 +149,18 @@ async function keepAll(
       if (isLasting) throw new KeepError(error, copies);
     });
   return copies;
+}
+
+/** Tries again if another job removes a folder of `stem` while that is still empty. */
+async function nameInNewFolders(file: string | Buffer, kept: string, stem: ByteName): Promise<ByteName> {
+  for (let tries = 1; ; tries += 1) {
+    try {
+      await makeLevels(kept, dirname(stem));
+      return await nameAsCopy(file, kept, stem);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT' || tries === MAX_NAMING_TRIES) throw error;
+    }
+  }
 }
 
 /** A lasting copy has failed. `copies` are those that were made before, in the order of the files. */
