@@ -19,8 +19,8 @@ export interface Original {
   /** The file's path below the parent of the kept folder. */
   readonly name: ByteName;
   readonly isLasting: boolean;
-  /** Another path to the file, from a caller that holds its folder open. */
-  readonly through?: string;
+  /** Another path to the file, from a caller that holds its folder open or has followed a link. */
+  readonly through?: string | Buffer | undefined;
 }
 
 /** A copy's name must fit in 255 bytes with its ending. */

@@ -7,6 +7,7 @@
  */
 import type { BigIntStats } from 'node:fs';
 import { lstat, readlink } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { markOf } from '../contracts/local-run.js';
 import type { EarlierFile, KeepOrder, KnownResults, Origin, WatchedJob } from '../contracts/watched-job.js';
@@ -17,13 +18,14 @@ import { diskSpace } from '../platform/disk-space.js';
 import { type ByteName, byteName, pathBelow, shownPath } from './byte-paths.js';
 import { copyToKept, dropCopy, type KeepError, removeIncompleteCopies, shownCopy } from './kept-copies.js';
 import { limitSpares, sweepSpares } from './spare-copies.js';
-import { findResults } from './task-results.js';
+import { findResults, targetOf } from './task-results.js';
 
 /** A file that is worth a copy. `parent` holds its kept folder. */
 interface Candidate extends EarlierFile {
   readonly parent: string;
   readonly bytes: number;
   readonly isUnlimited: boolean;
+  readonly through?: Buffer | undefined;
 }
 
 const MAX_COPIED_BYTES = 64 * 2 ** 20;
@@ -77,7 +79,7 @@ export async function copyBeforeJob(job: WatchedJob, order: KeepOrder, signal?: 
   const made: [parent: string, copy: ByteName | undefined][] = [];
   for (const parent of parents) {
     const files = chosen.filter((file) => file.parent === parent);
-    const originals = files.map(({ name, origin }) => ({ name, isLasting: origin !== 'own' }));
+    const originals = files.map(({ name, origin, through }) => ({ name, isLasting: origin !== 'own', through }));
     const named = await copyToKept(parent, originals, job.id, signal).catch(async (error: KeepError) => {
       for (const copy of error.copies) made.push([parent, copy]);
       for (const [folder, copy] of made) if (copy !== undefined) await dropCopy(folder, copy);
@@ -120,7 +122,8 @@ export async function settleCopies(job: WatchedJob, { out, input }: KeepOrder, e
   const unchanged = new Map<ByteName, Origin>();
   const changed: EarlierFile[] = [];
   for (const file of before.files) {
-    if (await dropIfEqual(out.folder, file)) unchanged.set(file.name, file.origin);
+    const isFollowed = dirname(file.name) === dirname(byteName(out.name));
+    if (await dropIfEqual(out.folder, file, isFollowed)) unchanged.set(file.name, file.origin);
     else changed.push(file);
   }
   const copies = changed.flatMap(({ copy }) => copy ?? []);
@@ -150,10 +153,10 @@ async function resultsOf({ out, hasLeft }: KeepOrder, known: KnownResults): Prom
   if (out === undefined) return [];
   const originOf = originRule(known, hasLeft);
   const { results } = await findResults(out, 'before');
-  return results.map(({ name, stats, isMain }) => {
+  return results.map(({ name, stats, isMain, through }) => {
     const origin = originOf(stats);
     const isUnlimited = isMain && (hasLeft || origin === 'inherited');
-    return { name, mark: markOf(stats), origin, parent: out.folder, bytes: Number(stats.size), isUnlimited };
+    return { name, mark: markOf(stats), origin, parent: out.folder, bytes: Number(stats.size), isUnlimited, through };
   });
 }
 
@@ -188,9 +191,13 @@ async function withinLimits(files: readonly Candidate[]): Promise<Candidate[]> {
   return chosen;
 }
 
-/** @returns whether the file is as it was. Without a copy, its fingerprint decides */
-async function dropIfEqual(parent: string, { name, mark, copy }: EarlierFile): Promise<boolean> {
-  const path = pathBelow(parent, name);
+/**
+ * @param isFollowed whether a link with this name stands for its target
+ * @returns whether the file is as it was. Without a copy, its fingerprint decides
+ */
+async function dropIfEqual(parent: string, { name, mark, copy }: EarlierFile, isFollowed = false): Promise<boolean> {
+  const entry = pathBelow(parent, name);
+  const path = (isFollowed ? await targetOf(entry) : undefined) ?? entry;
   const now = await entryAt(path);
   if (now === undefined) return false;
   if (copy === undefined) return markOf(now) === mark;

@@ -1,10 +1,11 @@
 /**
  * Finds the files that a watched task may overwrite: those in and under the names `{out}` and `{out}.*`, and under the
  * names that continue `{out}` with neither a letter nor a digit, unless those are another input's. Names are compared
- * without regard to case, as some file systems do.
+ * without regard to case, as some file systems do. A link with such a name stands for its target, because the task writes
+ * through it. A link within a folder is not followed.
  */
 import type { BigIntStats } from 'node:fs';
-import { lstat, readdir } from 'node:fs/promises';
+import { lstat, readdir, realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { isBackup } from '../fs/backups.js';
 import { type ByteName, byteName, pathBelow } from './byte-paths.js';
@@ -24,8 +25,10 @@ export interface Result {
   /** The path below the output folder. */
   readonly name: ByteName;
   readonly stats: BigIntStats;
-  /** Whether it is `{out}` or `{out}.*`, or lies in such a folder. */
+  /** Whether it is `{out}` or `{out}.*`, or lies in such a folder, and is not behind a link. */
   readonly isMain: boolean;
+  /** The real path of the file, if `name` is a link that stands for it. */
+  readonly through?: Buffer | undefined;
 }
 
 interface Listing {
@@ -69,10 +72,18 @@ export async function findResults(
   for (const [key, entry] of listing.entries) {
     if (!continues(key, out) || isBackup(entry)) continue;
     const isMain = `${key}.`.startsWith(`${out}.`);
-    if (isMain || !others.some((other) => continues(key, other)))
-      await addResults(results, folder, byteName(join(dirname(name), entry)), isMain);
+    if (!isMain && others.some((other) => continues(key, other))) continue;
+    const path = byteName(join(dirname(name), entry));
+    const target = await targetOf(pathBelow(folder, path));
+    await addResults(results, folder, path, isMain && target === undefined, target);
   }
   return { results, isFresh: listing !== recent };
+}
+
+/** Returns the real path of a link's target, and undefined for any other file and for a link that leads nowhere. */
+export async function targetOf(path: Buffer): Promise<Buffer | undefined> {
+  const stats = await lstat(path).catch(() => undefined);
+  return stats?.isSymbolicLink() === true ? realpath(path, 'buffer').catch(() => undefined) : undefined;
 }
 
 function continues(key: string, out: string): boolean {
@@ -90,9 +101,15 @@ async function list(folder: string): Promise<Listing> {
 }
 
 /** Sockets and pipes are left out, because they hold no data. */
-async function addResults(results: Result[], folder: string, name: ByteName, isMain: boolean): Promise<void> {
-  const stats = await lstat(pathBelow(folder, name), { bigint: true }).catch(isAbsent);
-  if (stats?.isFile() === true || stats?.isSymbolicLink() === true) results.push({ name, stats, isMain });
+async function addResults(
+  results: Result[],
+  folder: string,
+  name: ByteName,
+  isMain: boolean,
+  through?: Buffer,
+): Promise<void> {
+  const stats = await lstat(through ?? pathBelow(folder, name), { bigint: true }).catch(isAbsent);
+  if (stats?.isFile() === true || stats?.isSymbolicLink() === true) results.push({ name, stats, isMain, through });
   if (stats?.isDirectory() !== true) return;
   for (const inner of (await readdir(pathBelow(folder, name), 'latin1').catch(isAbsent)) ?? [])
     if (!inner.startsWith('.reelhost-')) await addResults(results, folder, `${name}/${inner}` as ByteName, isMain);
