@@ -3,6 +3,7 @@
  *
  * A task that edits in place runs again on a file whose job has outlived the watch.
  */
+import { existsSync } from 'node:fs';
 import { WatchedJob } from '@reelhost/daemon/contracts/watched-job';
 import type { JobOutcome } from '@reelhost/sdk';
 import { setAwaited } from '../client/state-dir/awaited-jobs.js';
@@ -169,8 +170,8 @@ export class Backlog {
     const { job, identity, isOwn, copy } = memo.edit;
     if (identity !== this.#identities.of(file) || !(isOwn || this.#memory.editsInPlace)) return false;
     // Warn before storing the outcome, so that a crash in between cannot lose the warning.
-    const message =
-      copy === undefined ? OWN_EDIT : `${OWN_EDIT}; as it was before its second run, it is kept as ${copy}`;
+    const isKept = copy !== undefined && existsSync(copy);
+    const message = isKept ? `${OWN_EDIT}; as it was before its second run, it is kept as ${copy}` : OWN_EDIT;
     this.setup.reporter.report({ event: 'warning', file: file.name, job, message });
     this.#memory.add({ ...memo, identity, attempt: 0, firstAttempt: 0 });
     this.#dropIfSettled(file.name);
