@@ -12,7 +12,7 @@
  * disk or a missing ffmpeg, all files wait. The watch also waits for a folder whose disk was removed.
  */
 
-import { sweepSpares } from '@reelhost/daemon/kept/spare-copies';
+import { removeSpares, sweepSpares } from '@reelhost/daemon/kept/spare-copies';
 import { copyFailureText } from '@reelhost/daemon/kept/task-copies';
 import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
 import { type BrokerClient, BrokerError, type JobHandle, type JobOutcome } from '@reelhost/sdk';
@@ -324,6 +324,8 @@ class Watcher {
       return this.#backlog.startAfresh(ended, job.jobId);
     for (const message of this.setup.options.task === undefined ? [] : await readStepWarnings(client, [job.jobId]))
       reporter.report({ event: 'warning', file: memo.name, job: job.jobId, message });
+    const isFull = outcome.state === 'discarded' && outcome.error.type === 'disk_full';
+    if (isFull && this.setup.options.task === undefined) await removeSpares(this.setup.out);
     const mayEdit = await this.setup.feed.mayEdit(client);
     // The job may have failed because a folder is missing. Check before recording the outcome, so that an encode's
     // disk error does not count against the file.

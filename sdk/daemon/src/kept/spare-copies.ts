@@ -65,6 +65,13 @@ export async function sweepSpares(parent: string, { isBeforeJob = true, now = Da
   await freeUp(parent, await sparesIn(parent), missingBytes);
 }
 
+/** Removes all spare copies. Call it when a job has filled the disk, which may not look short once that job has failed. */
+export async function removeSpares(parent: string): Promise<void> {
+  if ((await lstat(`${keptFolderIn(parent)}/spare`).catch(() => undefined)) === undefined) return;
+  listings.delete(parent);
+  await freeUp(parent, await sparesIn(parent), Number.POSITIVE_INFINITY);
+}
+
 /** The bytes that a disk lacks. It is short under 1 GiB, or under both 10 % and 50 GiB. */
 export function missingBytesOf({ freeBytes, totalBytes }: Record<'freeBytes' | 'totalBytes', number>): number {
   return totalBytes === 0 ? 0 : Math.max(GIB, Math.min(totalBytes / 10, 50 * GIB)) - freeBytes;
