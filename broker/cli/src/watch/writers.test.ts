@@ -65,6 +65,8 @@ describe.runIf(requires('linux', 'perl'))('on Linux', () => {
     expect((await writtenNow(files, leases)).size).toBe(0);
     // This open would fail during a lease.
     hold(`in/${files.at(-1).name}`, constants.O_WRONLY | constants.O_NONBLOCK);
+    // The link keeps the inode, which the disk could otherwise give to a file that another process writes.
+    linkSync(files[0].path, join(dir, 'removed'));
     rmSync(files[0].path);
     expect([...(await writtenNow(files, leases))]).toEqual([files.at(-1).path]);
     expect(readdirSync(dir).filter((name) => name.startsWith('perl.'))).toHaveLength(1);
