@@ -92,7 +92,7 @@ export class SimulatedBroker {
     return reply;
   }
 
-  /** Replaces `BrokerClient.connect`, and returns a client with only the methods that the supervisor uses. */
+  /** Replaces `BrokerClient.connect`, and returns a client with only the members that the supervisor uses. */
   async client({ runtimeId, requestTimeoutMs = 30_000 }: ClientOptions): Promise<object> {
     await wait(1);
     if (!this.isUp) throw new BrokerError('not_running', 'nothing listens');
@@ -102,7 +102,7 @@ export class SimulatedBroker {
       latest = message;
       onPush();
     };
-    const [connection] = this.connect({ ...(runtimeId && { runtime_id: runtimeId }) }, push);
+    const [connection, greeting] = this.connect({ ...(runtimeId && { runtime_id: runtimeId }) }, push);
     // A connection keeps the order of its requests, and the broker reads them even after their sender has given up.
     let queue: Promise<unknown> = Promise.resolve();
     const send = (type: string, fields: Message = {}): Promise<Message> => {
@@ -121,6 +121,7 @@ export class SimulatedBroker {
       });
     };
     return {
+      terms: { brokerVersion: greeting.broker.version },
       reloadPolicy: () => send('reload_policy'),
       executorExited: (name: string, reason: string) => send('executor_exited', { name, reason }),
       cancel: (id: string) => send('cancel', { job_id: id }),
