@@ -13,7 +13,7 @@ import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
 import { readGate, recordPauseEnd, watchGateFiles } from '@reelhost/daemon/contracts/work-gate';
 import type { LifeLock } from '@reelhost/daemon/fs/life-lock';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
-import { endingSince } from '@reelhost/daemon/output/ending-marker';
+import { endingMarkerOf, endingSince } from '@reelhost/daemon/output/ending-marker';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { ExitCode } from '@reelhost/daemon/process/exit-codes';
 import { ownVersion } from '@reelhost/daemon/process/own-version';
@@ -87,6 +87,7 @@ export async function serveLocked(
     takeClaim: (jobId) => orders.takeClaim(jobId),
     copyOrder: (orderId, jobId) => orders.copy(orderId, jobId),
     hasEncodeOrder: (jobId) => readLocalOrder(stateDirectory, jobId) !== null,
+    endingMarkerOf: (jobId) => endingMarkerOf(outputDirOf(stateDirectory), jobId),
     hasEndingMarker: (jobId) => endingSince(outputDirOf(stateDirectory), jobId) !== undefined,
     isPaused: () => !readGate(stateDirectory).isOpen,
     reloadPolicy: () => {
@@ -347,6 +348,7 @@ export function createEngine(
     | 'copyOrder'
     | 'hasEncodeOrder'
     | 'hasEndingMarker'
+    | 'endingMarkerOf'
   > = {
     hostClockMs: 0,
     policy: {},
@@ -356,6 +358,7 @@ export function createEngine(
     copyOrder: () => undefined,
     hasEncodeOrder: () => false,
     hasEndingMarker: () => false,
+    endingMarkerOf: () => '',
   },
 ): Engine {
   const { journal, path, instance, generation, nextSeq, setAside, lost } = opened;

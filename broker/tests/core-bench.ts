@@ -293,6 +293,7 @@ export class CoreBench {
       takeClaim: (id: string) => this.claims.delete(id),
       copyOrder: (orderId: string, jobId: string) => void this.copiedOrders.push([orderId, jobId]),
       hasEncodeOrder: () => false,
+      endingMarkerOf: (id: string) => `/${id}/ending`,
       hasEndingMarker: (id: string) => this.ending.has(id),
       policy: this.policy,
       reloadPolicy: () => this.policy,

@@ -88,6 +88,8 @@ export interface World {
   hasEncodeOrder(jobId: string): boolean;
   /** Whether the job's executor has marked that it is ending the job's program. */
   hasEndingMarker(jobId: string): boolean;
+  /** The path of that marker. */
+  endingMarkerOf(jobId: string): string;
 }
 
 export interface Processes {

@@ -271,6 +271,8 @@ export interface Execute extends Base<'execute'> {
     readonly session_flushed?: boolean | undefined;
     /** An id that is the same for each run of a step. The step's job id changes with each attempt of its parent. */
     readonly stable_id?: string | undefined;
+    /** The processes with which the step ends, each unless the file `unless` exists. */
+    readonly owners?: readonly { readonly pid: number; readonly unless: string }[] | undefined;
   };
   readonly session_id?: string;
 }

@@ -190,5 +190,11 @@ function readStepRules(rules: Readonly<Record<string, unknown>>): NonNullable<Ex
     cpu_priority: readCpuPriority(priority),
     ...(rules['session_flushed'] === true && { session_flushed: true }),
     ...(typeof rules['stable_id'] === 'string' && { stable_id: rules['stable_id'] }),
+    ...(Array.isArray(rules['owners']) && { owners: rules['owners'].filter(isStepOwner) }),
   };
+}
+
+function isStepOwner(value: JsonValue): value is { pid: number; unless: string } {
+  const { pid, unless } = isObject(value) ? value : {};
+  return Number.isSafeInteger(pid) && Number(pid) > 0 && typeof unless === 'string';
 }

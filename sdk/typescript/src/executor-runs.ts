@@ -26,6 +26,7 @@ import { BrokerError } from './errors.js';
 import type { EventListener, StuckPolicy } from './executor.js';
 import { ExecutorOutput } from './executor-output.js';
 import { FailedRuns } from './failed-runs.js';
+import { OwnerWatch } from './owner-watch.js';
 import { type OutputSink, printingTo } from './printed-output.js';
 import { holdsResources, NO_LIMITS_YET, type ReportLimits, Run } from './run.js';
 import type { TaskDefinition } from './task-definition.js';
@@ -86,6 +87,7 @@ export class ExecutorRuns {
   readonly #outlet: RunsOutlet;
   readonly #output: ExecutorOutput;
   readonly #event: EventListener;
+  readonly #owners: OwnerWatch;
 
   constructor(capacity: number, abort: AbortRules, outlet: RunsOutlet, event: EventListener) {
     this.table = new ExecutionTable(capacity);
@@ -93,6 +95,8 @@ export class ExecutorRuns {
     this.#outlet = outlet;
     this.#output = new ExecutorOutput({ ...outlet, isOpen: () => outlet.mayReport() && !!this.limits.maxOutputBytes });
     this.#event = event;
+    const kill = (id: string): void => this.cancelled({ execution_id: id, kill: true });
+    this.#owners = new OwnerWatch(this.#runs, () => outlet.mayReport(), kill);
   }
 
   /** The {@link Run.save} of each run that has one. */
@@ -118,7 +122,11 @@ export class ExecutorRuns {
   }
 
   /** The broker sent `cancel_execution`. */
-  cancelled({ execution_id: id, reason = 'cancel', kill }: CancelExecution): void {
+  cancelled({
+    execution_id: id,
+    reason = 'cancel',
+    kill,
+  }: Pick<CancelExecution, 'execution_id' | 'reason' | 'kill'>): void {
     if (kill === true) this.#runs.get(id)?.kill();
     this.perform(this.table.cancelled(id, reason));
   }
@@ -157,6 +165,7 @@ export class ExecutorRuns {
    */
   disconnected(reason: unknown): void {
     this.#output.disconnected();
+    this.#owners.start();
     const [oldest] = this.#reports.values();
     this.#reports.clear();
     if (oldest === undefined || !(reason instanceof BrokerError) || !isOurFault(reason.code)) return;

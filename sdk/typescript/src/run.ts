@@ -185,6 +185,15 @@ export class Run {
     this.#hooks.ended(report);
   }
 
+  get isAborted(): boolean {
+    return this.#cause !== undefined;
+  }
+
+  /** The processes with which this step ends, until its handler has ended. */
+  get owners(): NonNullable<NonNullable<Execute['step_rules']>['owners']> {
+    return (this.#handlerEnd === undefined && this.#order.step_rules?.owners) || [];
+  }
+
   /** Kills the job's programs at once, even those that an earlier abort has given time to stop. */
   kill(): void {
     if (this.#controller !== undefined) orderKill(this.#controller.signal);

@@ -146,9 +146,12 @@ except subprocess.TimeoutExpired:
     expect(has(owner, 'saving')).toBe(false);
   });
 
-  test('while the broker is down', async ({ owner }) => {
-    const step = await start(owner, FALLBACK);
-    await withoutBroker(owner, () => signalCommand(owner, 'SIGKILL'));
+  test.for([
+    ['a step', STEP],
+    ['a nested step', `reelhost submit --no-outputs --step outer -- ${STEP}`],
+  ])('while the broker is down, and before it is back, in %s', async ([, command], { owner }) => {
+    const step = await start(owner, FALLBACK.replace(STEP, command));
+    await withoutBroker(owner, () => signalCommand(owner, 'SIGKILL') && step.gone());
     await expectKilled(owner, step);
     expect(has(owner, 'saving')).toBe(false);
   });
@@ -243,6 +246,19 @@ describe.concurrent('a script that is being ended', () => {
     const { id } = await start(owner, `trap 'kill -9 $command; sleep 1' TERM; ${IN_BACKGROUND}; wait`);
     await owner.ok('restart', 'task script', '--now');
     await owner.ended(id);
+    owner.write('go');
+    await eventually(() => expect(read(owner, 'out')).toBe('saved'));
+  });
+
+  test('by its timeout while the broker is down lets its step save', async ({ owner }) => {
+    const { isRunning } = await start(owner, `${TRAP}; ${STEP}`, 'timeout_sec = 25');
+    await withoutBroker(owner, async () => {
+      await sees(owner, 'trapped');
+      // Give an executor that kills the step the time to do so.
+      await owner.spawn('sleep', '1').ended;
+      expect(isRunning()).toBe(true);
+    });
+    await sees(owner, 'saving');
     owner.write('go');
     await eventually(() => expect(read(owner, 'out')).toBe('saved'));
   });

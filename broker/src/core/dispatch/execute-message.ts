@@ -46,7 +46,7 @@ export function sendExecute(
     if (sentTimeoutMs < timeoutMs) tail += `,"full_timeout_ms":${timeoutMs}`;
     tail += `,"attempt":${job.attempt},"queue":${quote(queue)}${needsFields(needs)}${afterField(core, job, peer)}`;
     if (units !== undefined) tail += jobMembers({ units });
-    const stepRules = stepRulesOf(core, job);
+    const stepRules = stepRulesOf(core, job, peer);
     if (stepRules !== undefined) tail += `,"step_rules":${JSON.stringify(stepRules)}`;
     if (job.priority !== 0) tail += `,"priority":${job.priority}`;
     if (cwd !== null) tail += `,"cwd":${quote(cwd)}`;

@@ -79,6 +79,8 @@ export class Peer {
   shellPid: number | undefined = undefined;
   /** The client's process, if it has sent `owns_steps` and the broker can see that process. */
   stepOwner: HostProcess | undefined = undefined;
+  /** Whether the executor has the same pid for itself as for the broker, and so sees the broker's pids. */
+  sharesPids = false;
   /** `max_concurrency` of its `hello`. The policy may lower it to `maxConcurrency`. */
   offeredSlots = 0;
   maxConcurrency = 0;

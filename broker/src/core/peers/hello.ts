@@ -79,6 +79,7 @@ function recognise(core: Core, peer: Peer, request: Hello): void {
   const { runtimeId, extension } = peer;
   peer.pid = found?.pid ?? null;
   peer.mark = found?.mark ?? null;
+  peer.sharesPids = found?.pid === pid;
   peer.identity = identityOf(
     { runtimeId, pid, instanceId, extension },
     found,

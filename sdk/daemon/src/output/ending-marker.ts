@@ -21,10 +21,14 @@ export function markEnding(outputDir: string, jobId: string, isSet: boolean): vo
   }
 }
 
+export function endingMarkerOf(outputDir: string, jobId: string): string {
+  return join(jobFolder(outputDir, jobId), MARKER);
+}
+
 /** Returns when the marker was set, in UTC ms, or undefined if there is none or it cannot be read. */
 export function endingSince(outputDir: string, jobId: string): number | undefined {
   try {
-    return statSync(join(jobFolder(outputDir, jobId), MARKER), { throwIfNoEntry: false })?.mtimeMs;
+    return statSync(endingMarkerOf(outputDir, jobId), { throwIfNoEntry: false })?.mtimeMs;
   } catch {
     return undefined;
   }
