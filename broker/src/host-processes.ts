@@ -14,6 +14,7 @@ import { durableFingerprint } from './process-fingerprint.js';
 
 /** How long a process check is cached, because the exit of an executor causes one check for each of its jobs. */
 const FRESH_MS = 20;
+const PF_EXITING = 0x4;
 const PF_KTHREAD = 0x0020_0000;
 
 export function hostProcesses(): Processes {
@@ -31,7 +32,13 @@ export function hostProcesses(): Processes {
     const named = allPids().filter((each) => ownPidOf(each) === pid);
     if (namespace !== null) return named.find((each) => namespaceOf(each) === namespace) ?? null;
     const isCertain = named.length === 1 && named[0] === pid && pid > 1;
-    return isCertain && !isKernelThread(pid) ? pid : null;
+    // An empty command line would not prove a kernel thread, because a program also has one during `exec`.
+    return isCertain && !hasFlag(pid, PF_KTHREAD) ? pid : null;
+  }
+
+  function isRunning({ pid, mark }: HostProcess): boolean {
+    const [start = '', bootPrefix = ''] = mark.split('.');
+    return boot.startsWith(bootPrefix) && !hasProcessEnded(pid, start);
   }
 
   return {
@@ -40,10 +47,8 @@ export function hostProcesses(): Processes {
       const fingerprint = pid === null ? null : durableFingerprint(pid);
       return pid === null || fingerprint === null ? null : { pid, mark: fingerprint };
     },
-    isRunning: cachedBriefly(({ pid, mark }: HostProcess) => {
-      const [start = '', bootPrefix = ''] = mark.split('.');
-      return boot.startsWith(bootPrefix) && !hasProcessEnded(pid, start);
-    }),
+    isRunning: cachedBriefly(isRunning),
+    isExiting: (process) => hasFlag(process.pid, PF_EXITING) || !isRunning(process),
     hasLeftPrograms: cachedBriefly(({ pid, mark }: HostProcess, instanceId: string | null) => {
       const [start, bootPrefix = ''] = mark.split('.');
       if ((process.platform === 'linux' && !isProcOurs) || !boot.startsWith(bootPrefix)) return false;
@@ -62,11 +67,10 @@ function ownPidOf(pid: number): number | null {
   return Number(/^NSpid:(.*)$/m.exec(status)?.[1]?.split('\t').at(-1) ?? pid);
 }
 
-/** Tests the flag `PF_KTHREAD`. An empty command line is no proof, because a program also has one during `exec`. */
-function isKernelThread(pid: number): boolean {
+function hasFlag(pid: number, flag: number): boolean {
   const stat = read(`/proc/${pid}/stat`);
   const flags = Number(stat.slice(stat.lastIndexOf(')')).split(' ')[7]);
-  return (flags & PF_KTHREAD) !== 0;
+  return (flags & flag) !== 0;
 }
 
 function cachedBriefly<Args extends unknown[]>(check: (...args: Args) => boolean): (...args: Args) => boolean {

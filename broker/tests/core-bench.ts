@@ -285,6 +285,7 @@ export class CoreBench {
           return this.alive.has(pid) ? { pid, mark: `boot-${this.boots}` } : null;
         },
         isRunning: ({ pid, mark }) => this.alive.has(pid) && mark === `boot-${this.boots}`,
+        isExiting: ({ pid }) => !this.alive.has(pid),
         hasLeftPrograms: (_, instanceId) => this.programs.has(instanceId),
       },
       hostClockMs: 0,

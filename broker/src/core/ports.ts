@@ -96,6 +96,8 @@ export interface Processes {
   /** Finds the process with this pid in this PID namespace. Returns null unless the match is certain. */
   find(pid: number, namespace: string | null): HostProcess | null;
   isRunning(process: HostProcess): boolean;
+  /** Whether a process has ended or has begun to. The first process of a PID namespace ends after all the others. */
+  isExiting(process: HostProcess): boolean;
   /** Whether a dead executor's programs, or their guard, are still running. */
   hasLeftPrograms(executor: HostProcess, instanceId: string | null): boolean;
 }

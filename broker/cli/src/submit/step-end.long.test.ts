@@ -187,6 +187,30 @@ except subprocess.TimeoutExpired:
   });
 });
 
+describe.runIf(requires('bubblewrap')).concurrent('a script in a PID namespace of its own', () => {
+  /** The first queued command must come from outside, where it can see `up`. */
+  function enclosed(owner: Owner, script: string): string {
+    owner.write('inner.sh', script);
+    return 'reelhost submit --no-outputs --wait -- true; bwrap --dev-bind / / --unshare-pid --proc /proc --as-pid-1 bash inner.sh';
+  }
+
+  test('fails if it forgets a step, whose command the kernel then kills', async ({ owner }) => {
+    const { id, gone } = await start(owner, enclosed(owner, `${IN_BACKGROUND}; ${gate('end')}`));
+    owner.write('end');
+    expect((await owner.ended(id)).error).toMatchObject({ type: 'step_unfinished' });
+    await gone();
+  });
+
+  test("may kill a step's command, and run a fallback", async ({ owner }) => {
+    const script = `${IN_BACKGROUND}; ${gate('pid')}; kill -9 $command; echo fallback >out; ${gate('end')}`;
+    const id = await submit(owner, enclosed(owner, script));
+    await sees(owner, 'out');
+    await eventually(async () => expect((await owner.inspect(id)).steps).toBeUndefined());
+    for (const name of ['go', 'end']) owner.write(name);
+    await expectDone(owner, id, 'fallback');
+  });
+});
+
 describe.concurrent("a step's command exits only after the step's program", () => {
   const SCRIPT = `${IN_BACKGROUND}; wait $command || echo $? $(cat out) >out`;
   /** Longer than the command waits if its script is being ended. */

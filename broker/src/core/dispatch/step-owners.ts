@@ -14,9 +14,10 @@ import type { Hold } from '../model/hold.js';
 import type { HostProcess } from '../model/identity.js';
 import { isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
-import type { StepOwner } from '../model/step-record.js';
+import { type StepOwner, stepTitle } from '../model/step-record.js';
 import { after, type Core, isDead, log } from '../state.js';
 import { belongsTo, executionsWithin } from '../steps/step-records.js';
+import { noteMissingStep } from '../steps/unfinished-steps.js';
 import { abortSteps, stepInterruption } from './settlement.js';
 
 /** The first poll comes quickly, because a dying process closes its socket only a moment before it is gone. */
@@ -27,8 +28,13 @@ const keyOf = ({ pid, mark }: HostProcess): string => `${pid}:${mark}`;
 
 /** Handles a `hello` with `owns_steps`. */
 export function ownerConnected(core: Core, peer: Peer, { pid, pid_namespace: namespace }: Hello): void {
-  peer.stepOwner = (pid === undefined ? null : core.world.processes.find(pid, namespace ?? null)) ?? undefined;
-  if (peer.stepOwner !== undefined) core.stepOwners.get(keyOf(peer.stepOwner))?.timer?.cancel();
+  const { processes } = core.world;
+  const found = pid === undefined ? null : processes.find(pid, namespace ?? null);
+  if (found === null) return;
+  const init = found.pid === pid ? null : processes.find(1, namespace ?? null);
+  // If the owner is itself the first process, no script runs in its namespace.
+  peer.stepOwner = init === null || init.pid === found.pid ? found : { ...found, init };
+  core.stepOwners.get(keyOf(found))?.timer?.cancel();
 }
 
 /** Registers a step with its owner, if it has one. */
@@ -92,12 +98,25 @@ function endOrphan(core: Core, job: Job): void {
     for (const execution of executionsWithin(core, job))
       if (execution.terms.hasOutcome !== true) stopExecution(core, execution, 'cancel', true);
   }
+  if (!isFinal(job.state)) noteIfForgotten(core, job);
   if (!isFinal(job.state)) abortSteps(core, [job], stepInterruption('its command has died'));
   for (const hold of kills ? holdsWithin(core, job) : []) {
     hold.isKilled = true;
     const connection = [...core.peers.values()].find((peer) => peer === hold.connection) ?? null;
     stopExecution(core, { connection, executionId: hold.run.executionId }, 'cancel', true);
   }
+}
+
+/**
+ * Keeps a job from succeeding if its step's owner has died with its PID namespace. The kernel kills what a script in a
+ * container leaves behind, so that death does not show that the script has given the step up.
+ */
+function noteIfForgotten(core: Core, { step }: Job): void {
+  if (step?.owner?.init === undefined || !core.world.processes.isExiting(step.owner.init)) return;
+  const parent = core.jobs.get(step.parent);
+  const execution = parent === undefined ? null : executionOf(core, parent);
+  const text = `the container or PID namespace of its ${stepTitle(step)} ended before that step; let the script wait for it`;
+  if (execution !== null) noteMissingStep(core, execution, text);
 }
 
 /** The holds of the executions of a step and its nested steps that may still run and have reported no outcome. */

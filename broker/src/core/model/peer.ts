@@ -2,9 +2,10 @@
 
 import { RawJson, type TaskDeclaration } from '@reelhost/protocol';
 import type { Hold } from './hold.js';
-import { type HostProcess, isSameProcess } from './identity.js';
+import { isSameProcess } from './identity.js';
 import type { StoredExecution } from './job.js';
 import { NO_RULES, type Rules } from './needs.js';
+import type { OwningProcess } from './step-record.js';
 import type { Timer } from './timers.js';
 
 /** Number of a connection. A broker process never reuses one. */
@@ -78,7 +79,7 @@ export class Peer {
   /** The pid of the client's parent process, if that is a shell. */
   shellPid: number | undefined = undefined;
   /** The client's process, if it has sent `owns_steps` and the broker can see that process. */
-  stepOwner: HostProcess | undefined = undefined;
+  stepOwner: OwningProcess | undefined = undefined;
   /** Whether the executor has the same pid for itself as for the broker, and so sees the broker's pids. */
   sharesPids = false;
   /** `max_concurrency` of its `hello`. The policy may lower it to `maxConcurrency`. */

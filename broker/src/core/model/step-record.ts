@@ -14,7 +14,12 @@ export interface StepTerms {
   readonly path: readonly string[];
   readonly fingerprint: string | undefined;
   /** The process with which this step ends, usually its `reelhost` command. See dispatch/step-owners.ts. */
-  readonly owner?: HostProcess | undefined;
+  readonly owner?: OwningProcess | undefined;
+}
+
+export interface OwningProcess extends HostProcess {
+  /** The first process of the owner's PID namespace, if the broker is outside that namespace. */
+  readonly init?: HostProcess;
 }
 
 /** A process that owns steps. */
