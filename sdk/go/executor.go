@@ -233,6 +233,8 @@ func (r *runner) perform(event core.Event) {
 		ctx, cancel := context.WithCancelCause(r.base)
 		r.cancels[event.ExecutionID] = cancel
 		go r.run(ctx, event.Order, r.core.Terms())
+	case core.Kill:
+		r.programs.kill(event.ExecutionID)
 	case core.Cancel:
 		if cancel := r.cancels[event.ExecutionID]; cancel != nil {
 			cancel(causes[event.Cause])
@@ -330,15 +332,16 @@ func (r *runner) finish(order *core.Order, report core.Report) {
 
 func (r *runner) job(order *core.Order, terms core.Terms) *Job {
 	job := &Job{
-		ID:        order.JobID,
-		Task:      order.Task,
-		Attempt:   order.Attempt,
-		SessionID: order.SessionID,
-		Log:       r.log.With("job", order.JobID),
-		Cwd:       order.Cwd,
-		Units:     order.Units,
-		runner:    r,
-		after:     order.After,
+		ID:          order.JobID,
+		Task:        order.Task,
+		Attempt:     order.Attempt,
+		SessionID:   order.SessionID,
+		Log:         r.log.With("job", order.JobID),
+		Cwd:         order.Cwd,
+		Units:       order.Units,
+		runner:      r,
+		executionID: order.ExecutionID,
+		after:       order.After,
 	}
 	if r.hostLog != nil {
 		job.Log = r.hostLog.With("jobId", order.JobID)

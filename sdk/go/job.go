@@ -33,11 +33,12 @@ type Job struct {
 	// Stdout and Stderr are the job's output, for `reelhost follow`. Give them to a Command to see its output there.
 	Stdout, Stderr io.Writer
 
-	directory string // of the session
-	report    func(progress json.RawMessage)
-	runner    *runner
-	stopped   <-chan struct{}
-	notes     programNotes
+	directory   string // of the session
+	report      func(progress json.RawMessage)
+	runner      *runner
+	executionID string
+	stopped     <-chan struct{}
+	notes       programNotes
 
 	after []core.Dependency
 

@@ -187,6 +187,20 @@ func (g *group) outlastsGrace() bool {
 	return len(names) > 0
 }
 
+// kill sends SIGKILL to the programs of an execution, and does not wait for them.
+func (p *programs) kill(executionID string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for owner, g := range p.groups {
+		if owner.job.executionID == executionID {
+			tree, _ := g.state()
+			for _, process := range tree.members() {
+				syscall.Kill(process.pid, syscall.SIGKILL)
+			}
+		}
+	}
+}
+
 // endOf ends all groups of a job, or of all jobs if it is nil.
 func (p *programs) endOf(job *Job) {
 	p.mu.Lock()

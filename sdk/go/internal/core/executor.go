@@ -72,6 +72,8 @@ const (
 type (
 	// Run (event): run the job, then call Finished.
 	Run struct{ *Order }
+	// Kill (event): kill the job's programs at once, even if a Cancel has given them time.
+	Kill struct{ ExecutionID string }
 	// Cancel (event): ask the job to stop. Finished must follow in any case.
 	Cancel struct {
 		ExecutionID string

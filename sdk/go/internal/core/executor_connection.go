@@ -134,6 +134,9 @@ func (e *Executor) received(message *Message) {
 		e.ordered(message)
 	case "cancel_execution":
 		if run := e.executions[message.ExecutionID]; run != nil {
+			if message.Kill && run.state == running {
+				e.event(Kill{run.ExecutionID})
+			}
 			e.stop(run, causeOf(message.Reason))
 		}
 	default:

@@ -64,6 +64,7 @@ type Message struct {
 	Attempt       int             `json:"attempt"`
 	SessionID     string          `json:"session_id"`
 	Reason        string          `json:"reason"`
+	Kill          bool            `json:"kill"`
 	PingID        string          `json:"ping_id"`
 
 	Cwd       string              `json:"cwd"`

@@ -78,7 +78,8 @@ class _Program:
 
     running: ClassVar[set[_Program]] = set()
 
-    def __init__(self, process: subprocess.Popen[bytes], tree: ProcessTree, guard: Guard) -> None:
+    def __init__(self, process: subprocess.Popen[bytes], tree: ProcessTree, guard: Guard, job: _Cancellable) -> None:
+        self.job = job
         self._process = process
         self._tree = tree
         self._guard = guard
@@ -113,6 +114,11 @@ class _Program:
         with self._lock:
             if not self._is_gone:
                 self._tree.kill()
+
+    def send_kill(self) -> None:
+        with self._lock:
+            if not self._is_gone:
+                self._tree.send(signal.SIGKILL)
 
     def wait(self) -> tuple[int, list[str]]:
         """Waits for the program, and ends what is left. Returns the exit code, and the names that outlasted the grace."""
@@ -152,6 +158,13 @@ os.register_at_fork(after_in_child=_Program.running.clear)
 def _end_all() -> None:
     for program in list(_Program.running):
         program.kill()
+
+
+def kill_programs(job: _Cancellable) -> None:
+    """Sends SIGKILL to the programs of a job, and does not wait for them."""
+    for program in list(_Program.running):
+        if program.job is job:
+            program.send_kill()
 
 
 def name_of(argv: Sequence[str | os.PathLike[str]]) -> str:
@@ -205,7 +218,7 @@ def run(
             raise TaskError("command_failed", message, details=details) from error
         raise
     guard.watch(process.pid, keep_daemons)
-    program = _Program(process, ProcessTree(process.pid, marker, keep_daemons, process.poll), guard)
+    program = _Program(process, ProcessTree(process.pid, marker, keep_daemons, process.poll), guard, job)
     stdout, stderr = bytearray(), bytearray()
     too_much = threading.Event()
 

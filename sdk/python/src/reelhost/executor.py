@@ -18,12 +18,13 @@ from typing import Any, Literal, TypeVar
 
 from . import crash_stack, host_settings, job_log, job_output, job_work, own_process, stop_requests
 from .arguments import reader_of, warn_of_annotations
+from .command import kill_programs
 from .connection import LOG, Connection, chance, check_names
 from .dependency import read_dependency
 from .errors import TaskError
 from .job import Job
 from .protocol import Abandoned, Cancel, ExecutorCore, Log, Order, Report, Run, failure, json_text, success
-from .protocol.executor import MAX_GRACE, Stuck, StuckPolicy
+from .protocol.executor import MAX_GRACE, Kill, Stuck, StuckPolicy
 from .protocol.limits import MAX_CONCURRENCY, MAX_KEY_BYTES
 from .protocol.output import Stream
 from .protocol.wire import is_name
@@ -237,7 +238,7 @@ class Executor:
 
     # Jobs.
 
-    def _perform(self, event: Run | Cancel | Abandoned | Stuck) -> Log | None:
+    def _perform(self, event: Run | Kill | Cancel | Abandoned | Stuck) -> Log | None:
         """Does what the core wants, at once. The connection holds its lock."""
         if isinstance(event, Run):
             job = self._jobs[event.order.execution_id] = self._job(event.order)
@@ -250,6 +251,9 @@ class Executor:
                 self._loop.submit(self._work_async(event.order, job, task))
             else:
                 self._threads.submit(partial(self._work, event.order, job, task))
+            return None
+        if isinstance(event, Kill):
+            kill_programs(self._jobs[event.execution_id])
             return None
         if isinstance(event, Cancel):
             self._jobs[event.execution_id]._cancel(event.reason)

@@ -82,6 +82,13 @@ class Run:
 
 
 @dataclass(frozen=True)
+class Kill:
+    """Kill the job's programs at once, even if a cancel has given them time."""
+
+    execution_id: str
+
+
+@dataclass(frozen=True)
 class Cancel:
     """Ask the handler to stop."""
 
@@ -324,6 +331,8 @@ class ExecutorCore(Link):
         elif message.type == "cancel_execution":
             execution = self._executions.get(message.text("execution_id"))
             if execution is not None:
+                if message.fields.get("kill") is True and execution.state == "running":
+                    self.events.append(Kill(execution.order.execution_id))
                 self._cancel(execution, _REASONS.get(str(message.fields.get("reason")), "cancel"), now)
                 self._fill(now)
         elif message.request_id in self._reports:
