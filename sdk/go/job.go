@@ -51,6 +51,7 @@ type progress struct {
 	Stage   string   `json:"stage"`
 	Percent *float64 `json:"percent,omitempty"`
 	Detail  string   `json:"detail,omitempty"`
+	Ending  bool     `json:"ending,omitempty"`
 }
 
 // Progress tells watchers how far the job is, in percent; below 0: not known. Ten reports a second are sent, always the

@@ -121,6 +121,8 @@ func (g *group) terminate(program int) {
 		g.killAt = time.Now().Add(killAfter)
 		if context.Cause(g.ctx) == ErrStopping {
 			g.killAt = time.Now().Add(min(killAfter, killAfterStopping))
+			// This lets the job's steps keep their time to save. It needs the link, which may be waiting for g.mu.
+			go g.job.update(func(now *progress) { *now = progress{Stage: "stopping", Ending: true} })
 		}
 		if g.guard == nil {
 			g.tree.group = program

@@ -208,6 +208,7 @@ export function readProgress(value: JsonValue | undefined): ProgressReport | str
     progress.detail = detail;
   }
   if (value['held'] === true) progress.held = true;
+  if (value['ending'] === true) progress.ending = true;
   if (value['coordinating'] === true) progress.coordinating = true;
   if (Number.isSafeInteger(value['busy'])) progress.busy = Number(value['busy']);
   if (Number.isSafeInteger(value['frame'])) progress.frame = Number(value['frame']);

@@ -170,6 +170,8 @@ export interface ProgressReport extends ReportedFacts {
   readonly detail?: string;
   /** The work is suspended. Its time limit stops counting until a report arrives without this field. */
   readonly held?: boolean;
+  /** The executor is stopping, and ends the job's programs. A step whose owner then dies keeps its time to save. */
+  readonly ending?: boolean;
   /**
    * From now on the job only waits for other jobs, and frees its slot and resources. The executor must repeat this
    * report every few seconds.

@@ -207,6 +207,8 @@ export class Run {
     // abort would end the job's programs, which the handler may have left running on purpose.
     if (this.#hasSucceeded() && (cause === 'timeout' || cause === 'not_wanted')) return;
     this.#cause = cause;
+    // The broker knows of every other cause, and must know that a script's end is not the script's own doing.
+    if (cause === 'stopping' && this.#programs !== undefined) this.#hooks.progress({ stage: 'stopping', ending: true });
     const [code, message] = REASONS[cause];
     const graceMs = cause === 'stopping' ? Math.min(this.#graceMs, STOPPING_GRACE_MS) : this.#graceMs;
     const giveUp = (): void => {

@@ -70,7 +70,7 @@ export function checkOwners(core: Core, { steps }: Job): void {
 export function isAttemptEnding(core: Core, id: string): boolean {
   const job = core.jobs.get(id);
   const execution = job === undefined ? null : executionOf(core, job);
-  if (execution?.phase !== 'running') return true;
+  if (execution?.phase !== 'running' || execution.isEnding) return true;
   return isDead(core, execution.pid, execution.terms.mark) || core.world.hasEndingMarker(id);
 }
 

@@ -12,6 +12,8 @@ export class Execution implements StoredExecution {
   terms: ExecutionTerms = NO_TERMS;
   /** Whether the executor has reported `interrupted`. */
   isGivenUp = false;
+  /** Whether the executor has reported `ending` in a progress report. */
+  isEnding = false;
   /** Why the executor was lost, if that is known. In an error message, this text follows "executor NAME". */
   cause: string | null = null;
   /** The executor's last output before it died. */

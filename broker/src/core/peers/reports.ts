@@ -259,6 +259,7 @@ export function reportProgress(core: Core, peer: Peer, request: RequestOf<'progr
   const execution = core.executions.get(id);
   if (execution?.connection !== peer || execution.phase === 'detached' || reservation !== reservationOf(id)) return;
   execution.started = true;
+  execution.isEnding ||= request.progress.ending === true;
   if (request.progress.coordinating === true) coordinate(core, execution, request.progress.busy !== undefined);
   const { stage, detail = '' } = request.progress;
   if (execution.phase === 'running') execution.waitDetail = stage === 'waiting' ? detail : null;

@@ -56,6 +56,8 @@ class _Cancellable(Protocol):
 
     def _note_stop_signal(self) -> None: ...
 
+    def _note_ending(self) -> None: ...
+
     def _note_leftovers(self, since: float, killed: bool, signalled: float | None) -> None: ...
 
     def on_cancel(self, hook: Callable[[], object]) -> contextlib.AbstractContextManager[None]: ...
@@ -249,7 +251,13 @@ def run(
     for thread in threads:
         thread.start()
     cut_off.add_done_callback(lambda _: program.terminate(KILL_AFTER))
-    with job.on_cancel(lambda: program.terminate(KILL_AFTER_STOPPING if job.reason == "stopping" else KILL_AFTER)):
+
+    def on_cancel() -> None:
+        program.terminate(KILL_AFTER_STOPPING if job.reason == "stopping" else KILL_AFTER)
+        if job.reason == "stopping":
+            job._note_ending()
+
+    with job.on_cancel(on_cancel):
         code, killed = program.wait()
     if program.leftovers_since is not None:
         job._note_leftovers(program.leftovers_since, bool(killed), program.signalled)

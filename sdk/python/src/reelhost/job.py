@@ -195,6 +195,10 @@ class Job:
         if self._is_executor_stopping():
             self._has_lost_program = True
 
+    def _note_ending(self) -> None:
+        """Tells the broker that a stop ends the job's programs, so that their steps keep their time to save."""
+        self._report({"stage": "stopping", "ending": True})
+
     def _cut_off(self) -> None:
         """The job has failed, and ends or refuses a program. A loop that watches the job must not try again."""
         with self._lock:
