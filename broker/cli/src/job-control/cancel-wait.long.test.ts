@@ -37,6 +37,19 @@ describe.runIf(requires('linux')).concurrent('cancel', () => {
     expect(owner.runs()).toEqual(['began', 'saved']);
   });
 
+  test('waits again while the program saves, and is refused afterwards', async ({ owner }) => {
+    await owner.up(task(UNTIL_GO));
+    const id = await begin(owner);
+    await owner.ask((client) => client.cancel(id));
+    const again = owner.start('cancel', id);
+    await again.says(NOTICE);
+    owner.write('go');
+    expect(await again.ended).toMatchObject({ code: 0, out: expect.stringMatching(/is cancelled\n$/) });
+    expect(owner.runs()).toEqual(['began', 'saved']);
+    const late = await owner.start('cancel', id).ended;
+    expect(late).toMatchObject({ code: 2, err: expect.stringContaining('it has already ended (cancelled)') });
+  });
+
   test('names a restart that cuts the save short', async ({ owner }) => {
     await owner.up(task(UNTIL_GO));
     const cancel = owner.start('cancel', await begin(owner));

@@ -25,13 +25,14 @@ import {
 import {
   actionFilter,
   type FilterFlags,
+  isLocal,
   type JobFilter,
   printForeignCount,
   selectJobs,
   UNFINISHED,
 } from '../client/jobs/job-filter.js';
 import { shortId } from '../client/jobs/job-ids.js';
-import { CANCEL_WITHIN_MS } from '../client/progress/job-progress.js';
+import { CANCEL_WITHIN_MS, untilStopped } from '../client/progress/job-progress.js';
 import { readSteps } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -176,6 +177,11 @@ async function cancelJob(
   if (job.endedAt !== null && job.from === 'local' && (await removeKeptChunks(client, job, stateDir))) {
     return { id: job.id, stopped: true, text: `the kept chunks of ${shortId(job)} are removed` };
   }
+  if (job.state === 'cancelled' && isLocal(job) && !(await untilStopped(client, job.id, 0))) {
+    // Only wait, because another cancel request could end a retry that has begun meanwhile.
+    const stopped = await waits.hasStopped(client, host, job, Promise.resolve(false));
+    return { id: job.id, stopped, text: cancelledText(job, stopped) };
+  }
   if (job.endedAt !== null) return refused(`it has already ended (${job.state})`);
   const answer = job.from === 'gateway' ? await handBack(job.id, stateDir) : undefined;
   if (answer === 'ending') return refused('it has just ended');
@@ -211,17 +217,16 @@ async function cancelJob(
     }
     if (stopped && chunkParentOf(stateDir, job.id) !== undefined)
       printNotice(`the chunks of ${shortId(job)} could not be removed; cancel it again when their disk answers`);
-    const rest = consequenceOf(job, answer);
-    return {
-      id: job.id,
-      stopped,
-      text: `${shortId(job)} is cancelled${stopped ? '' : ', and its program is still stopping'}${rest}`,
-    };
+    return { id: job.id, stopped, text: `${cancelledText(job, stopped)}${consequenceOf(job, answer)}` };
   } catch (error) {
     if (error instanceof BrokerError && ['cancel_rejected', 'not_found'].includes(error.code))
       return refused('it has just ended');
     throw error;
   }
+}
+
+function cancelledText(job: JobEntry, stopped: boolean): string {
+  return `${shortId(job)} is cancelled${stopped ? '' : ', and its program is still stopping'}`;
 }
 
 async function stepsWithChunks(client: BrokerClient, job: JobEntry, stateDir: string): Promise<JobEntry[]> {
