@@ -6,6 +6,7 @@ import { versionWarnings } from '../client/health/host-version.js';
 import type { JobEntry } from '../client/jobs/history.js';
 import { type FilterFlags, filterOf, listJobs } from '../client/jobs/job-filter.js';
 import { listedName } from '../client/jobs/job-names.js';
+import { stillStopping } from '../client/jobs/stopping-jobs.js';
 import { readUniqueIds } from '../client/jobs/unique-ids.js';
 import { GATEWAY_PAUSE, readBridgeStatus } from '../client/state-dir/bridge-status.js';
 import { readUpStatus } from '../client/state-dir/status-file.js';
@@ -22,6 +23,7 @@ import { listWarnings } from './list-warnings.js';
 const SHOWN = 20;
 const SHOWN_SINCE = 500;
 const LINES_PER_WRITE = 1_000;
+const STOPPING = ', still stopping';
 
 /** The options of `jobs`. */
 export interface JobsOptions extends PathOptions, FilterFlags {
@@ -39,7 +41,7 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   const filter = filterOf(options);
   const usual = since === undefined ? SHOWN : SHOWN_SINCE;
   const limit = options.limit ?? (all === true ? Number.POSITIVE_INFINITY : usual);
-  const { found, isCut, hostRuns, stateDir, totals, outages, warnings, failure, formatId } = await withBroker(
+  const { found, isCut, hostRuns, stateDir, totals, outages, warnings, failure, formatId, stopping } = await withBroker(
     options,
     async (client, { runs, stateDir }) => {
       const { jobs, isCut } = await listJobs(client, filter, runs, limit);
@@ -61,6 +63,7 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
         warnings,
         failure,
         formatId,
+        stopping: await stillStopping(client, shown),
       };
     },
   );
@@ -77,16 +80,17 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
     return ExitCode.done;
   }
   const colors = colorsFor(process.stdout, options.color);
+  const resultOf = (job: JobEntry): string => `${resultText(job, formatId)}${stopping.has(job.id) ? STOPPING : ''}`;
   const rows = found.map((job) => ({
     when: formatMoment(new Date(job.createdAt)),
     job: formatId(job),
     what: listedName(job, stateDir),
     took: tookText(job),
-    result: resultText(job, formatId),
+    result: resultOf(job),
   }));
   const lines = jobTable(rows, lineWidth()).map((line, at) => {
     const job = found[at - 1];
-    return job === undefined ? colors.dim(`${line}result`) : withResult(line, job, resultText(job, formatId), colors);
+    return job === undefined ? colors.dim(`${line}result`) : withResult(line, job, resultOf(job), colors);
   });
   for (let at = 0; at < lines.length; at += LINES_PER_WRITE) print(...lines.slice(at, at + LINES_PER_WRITE));
   const counted = totals?.jobs ?? found;

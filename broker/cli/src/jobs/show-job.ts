@@ -12,6 +12,7 @@ import { continuationLines, describePauseLimits, limitedBy } from '../client/job
 import { findJob, type IdFormat, isSingleJob, withoutDashes } from '../client/jobs/job-ids.js';
 import { envNamesOf, jobName } from '../client/jobs/job-names.js';
 import { queuedCommand } from '../client/jobs/queued-command.js';
+import { stillStopping } from '../client/jobs/stopping-jobs.js';
 import { readUniqueIds } from '../client/jobs/unique-ids.js';
 import { readRemoteJobs } from '../client/state-dir/bridge-status.js';
 import { LEVELS } from '../client/state-dir/log-line.js';
@@ -69,7 +70,19 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     const place = await describeStep(client, job, formatId);
     const failedOp = isSingleJob(job) ? undefined : job.ops.findLast(({ state }) => state === 'failed');
     const death = lastExecutorLines((failedOp ? await readDetails(client, failedOp.id) : ofOps[0])?.error);
-    return { job: shown(job), ofOps, host, cause, steps: steps.map(shown), place, warnings, death, formatId };
+    const isStopping = (await stillStopping(client, [job])).has(job.id);
+    return {
+      job: shown(job),
+      ofOps,
+      host,
+      cause,
+      steps: steps.map(shown),
+      place,
+      warnings,
+      death,
+      formatId,
+      isStopping,
+    };
   });
   const { job, ofOps, host, cause, steps, place, warnings, death, formatId } = found;
   const details = isSingleJob(job) && ofOps[0] ? withCommand(ofOps[0], host.stateDir, job.id) : undefined;
@@ -111,6 +124,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   }
   const colors = colorsFor(process.stdout, options.color);
   printHead(job, place, colors, formatId);
+  if (found.isStopping) print('its program is still stopping');
   print(...(await deadlineLines(job, host.stateDir)));
   for (const note of [...warnings, ...unsuccessfulStepNotes(job, steps)]) print(note);
   if (waiting?.reason === 'executor') print(...executorCrashes(host.stateDir, job.task));

@@ -6,7 +6,7 @@
 import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import type { WaitLimit } from '../client/connect/next-broker.js';
 import { shortId } from '../client/jobs/job-ids.js';
-import { followProgress, INTERRUPTED } from '../client/progress/job-progress.js';
+import { followProgress, INTERRUPTED, SAVED_WITHIN_MS } from '../client/progress/job-progress.js';
 import { awaitJobs } from '../client/progress/job-wait.js';
 import { readStepWarnings } from '../client/steps/step-warnings.js';
 import { ExitCode } from '../exit-codes.js';
@@ -15,6 +15,7 @@ import { ProgressLine } from '../terminal/progress-line.js';
 import { canRedraw, printNotice } from '../terminal/terminal.js';
 import { EndPrinter } from './end-printer.js';
 import { endOf, type JobEnd, printEnd, printFailedLines, stateOf } from './job-end.js';
+import { untilSaved } from './until-saved.js';
 
 export interface FollowedJob {
   /** If there are many jobs, pass handles from an `OutcomeSpool`, which limits the memory for their outcomes. */
@@ -67,11 +68,16 @@ export async function follow(
       const outcome = await handle.outcome;
       const state = stateOf(outcome);
       const what = state === 'failed' && nameOf !== undefined ? await nameOf(handle.jobId, outcome) : undefined;
+      // A job whose dependency failed has not run, and a caller with `printOutcome` waits for the program itself.
+      const isCutShort = outcome.state !== 'completed' && outcome.error.type !== 'dependency_failed';
+      const maySave = isCutShort && printOutcome === undefined && client.isConnected;
+      const isSaved = !maySave || (await untilSaved(client, handle.jobId, SAVED_WITHIN_MS, interrupt));
       if (isOver) return;
       ends[at] = { id: handle.jobId, state, lineText, what };
       tally[state] += 1;
       ended += 1;
       bar.clear();
+      if (!isSaved) printNotice(`warning: the program of ${shortId({ id: handle.jobId })} is still stopping`);
       printer.add(at, outcome);
       if (ended < jobs.length) bar.show((100 * ended) / jobs.length, tallyText());
     }),

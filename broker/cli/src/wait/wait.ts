@@ -29,6 +29,7 @@ import { type Failures, watchFailures } from './failure-watch.js';
 import { type FollowOptions, follow } from './follow.js';
 import { endOf, printEnd } from './job-end.js';
 import { OutcomeSpool } from './outcome-spool.js';
+import { untilSaved } from './until-saved.js';
 
 /**
  * A job that failed within this time before the wait began gets a notice, because it probably belongs to the same
@@ -64,7 +65,9 @@ export async function waitForJobs(words: readonly string[], given: WaitOptions):
   const options = { ...given, wait: true, waitLimit };
   const filter = actionFilter(words, options);
   if (filter !== undefined) return waitForMatches(filter, options);
-  const awaited = await withBroker(options, async (client) => awaitedOf(client, await findJobs(client, words)));
+  const awaited = await withBroker(options, async (client, { runs }) =>
+    awaitedOf(client, await findJobs(client, words), runs),
+  );
   const asRecords = options.json === true || awaited.ids.length > 1;
   return untilEnded(awaited, options, { asRecords, interrupt: interruptSignal() });
 }
@@ -88,7 +91,7 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
         .filter(({ id, endedAt }) => endedAt === null || !seen.has(id))
         .sort(newestFirst)
         .reverse();
-      return { ...(await awaitedOf(client, oldestFirst)), foreign: found[0]?.foreign ?? 0 };
+      return { ...(await awaitedOf(client, oldestFirst, runs)), foreign: found[0]?.foreign ?? 0 };
     });
   let awaited = await search(skipsEnded ? unfinished : filter);
   printForeignCount(awaited.foreign);
@@ -143,10 +146,12 @@ async function printFailuresNotice(filter: JobFilter, awaited: readonly string[]
     printNotice(`warning: ${count(missed, 'job')} failed just before this wait; --since 1m would count that`);
 }
 
-async function awaitedOf(client: BrokerClient, jobs: readonly JobEntry[]): Promise<Awaited> {
+async function awaitedOf(client: BrokerClient, jobs: readonly JobEntry[], hostRuns: boolean): Promise<Awaited> {
   const ids = singleJobIds(jobs);
   const byId = new Map(jobs.map((job) => [job.id, job]));
   if (jobs.some(({ endedAt }) => endedAt === null)) return { ids, jobs: byId };
+  const cutShort = hostRuns ? jobs.filter(({ state, startedAt }) => state !== 'done' && startedAt !== null) : [];
+  if ((await inBatches(cutShort, ({ id }) => untilSaved(client, id, 0))).includes(false)) return { ids, jobs: byId };
   const names = new Map(
     jobs.filter(({ state }) => state === 'failed').map((job) => [job.id, discreetName(client, job)]),
   );
