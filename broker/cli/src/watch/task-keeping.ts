@@ -128,7 +128,8 @@ async function settle(client: BrokerClient, job: WatchedJob, order: KeepOrder): 
   // The program of a cancelled or timed-out job may still be writing, so its copies stay.
   if (ended?.state === 'cancelled' || ended?.error?.type === 'timeout') return;
   const endedAt = ended?.completed_at ?? 0;
-  await settleCopies(job, order, Date.now() - endedAt > PROMPT_MS ? endedAt : undefined);
+  const isLate = Date.now() - endedAt > PROMPT_MS;
+  await settleCopies(job, order, { hasFailed: ended?.state !== 'completed', endedAt: isLate ? endedAt : undefined });
 }
 
 function readIfPossible(job: WatchedJob): KeepOrder | undefined {

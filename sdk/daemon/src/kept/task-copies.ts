@@ -28,6 +28,13 @@ interface Candidate extends EarlierFile {
   readonly through?: Buffer | undefined;
 }
 
+interface JobEnd {
+  /** A failed job leaves every spare copy, because the remains of failures would push out the last good result. */
+  readonly hasFailed?: boolean;
+  /** When the job ended, if that was a while ago. A later change of a file is not the job's. */
+  readonly endedAt?: number | undefined;
+}
+
 const MAX_COPIED_BYTES = 64 * 2 ** 20;
 /** Spare copies take at most this share of the free space, so that they do not fill the disk for their own job. */
 const SPARE_SHARE = 1 / 16;
@@ -107,15 +114,15 @@ export function copyFailureText(cause: unknown): string {
 /**
  * Drops the copies of the files that the job has left as they were, and records which files it has made. Call it only
  * when the task can no longer write. Never throws: after an error, the remaining copies stay.
- * @param endedAt when the job ended, if that was a while ago. A later change of a file is not the job's
  */
-export async function settleCopies(job: WatchedJob, { out, input }: KeepOrder, endedAt?: number): Promise<void> {
+export async function settleCopies(job: WatchedJob, { out, input }: KeepOrder, end: JobEnd = {}): Promise<void> {
+  const { hasFailed = false, endedAt } = end;
   const { before, ...report } = job.readReport() ?? { kept: [] };
   if (before === undefined) return;
   let { inputCopy } = report;
   if (input !== undefined && before.input?.copy !== undefined && !(await dropIfEqual(input.folder, before.input))) {
     inputCopy ??= shownCopy(input.folder, before.input.copy);
-    await limitSpares(input.folder, [before.input.copy]);
+    if (!hasFailed) await limitSpares(input.folder, [before.input.copy]);
   }
   if (out === undefined) return job.writeReport({ ...report, inputCopy });
   const to = endedAt ?? Date.now();
@@ -127,7 +134,7 @@ export async function settleCopies(job: WatchedJob, { out, input }: KeepOrder, e
     else changed.push(file);
   }
   const copies = changed.flatMap(({ copy }) => copy ?? []);
-  await limitSpares(out.folder, copies);
+  if (!hasFailed) await limitSpares(out.folder, copies);
   const after = await findResults(out, 'after').catch(() => ({ results: [], isFresh: true }));
   const marks: Record<Origin, string[]> = { own: [], inherited: [], foreign: [] };
   for (const { name, stats } of after.results) {

@@ -20,11 +20,14 @@ export async function keepingResults<Result>(
     job.signal.throwIfAborted();
     throw new TaskError('file_error', copyFailureText(cause), { cause });
   });
+  let hasFailed = true;
   try {
-    return await work();
+    const result = await work();
+    hasFailed = false;
+    return result;
   } finally {
     // A stopped job must not wait for a disk that hangs. Its copies then stay.
     const answers = await Promise.all(job.signal.aborted ? folders.map(answersSoon) : []);
-    if (answers.every(Boolean)) await settleCopies(files, order);
+    if (answers.every(Boolean)) await settleCopies(files, order, { hasFailed });
   }
 }
