@@ -3,11 +3,15 @@ import { expect, it, vi } from 'vitest';
 import { showCompanions } from './database-companions.js';
 
 vi.mock('../files/sqlite-files.js', () => ({
+  isDatabase: async () => true,
   companionsOf: async (file) => [{ path: `${file}-journal`, suffix: '-journal' }],
 }));
 
 it("does not mount a journal that has just been committed, whose name the writer's next transaction takes", async () => {
-  const view = { layout: { has: () => true, mountOf: () => undefined }, show: vi.fn(async () => undefined) };
+  const view = {
+    layout: { has: () => true, mountOf: () => undefined, expect: vi.fn() },
+    show: vi.fn(async () => undefined),
+  };
   await showCompanions(view, [import.meta.filename]);
   expect(view.show).not.toHaveBeenCalled();
 });

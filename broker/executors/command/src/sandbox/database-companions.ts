@@ -5,7 +5,7 @@
 import { lstat, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
-import { companionsOf } from '../files/sqlite-files.js';
+import { companionsOf, isDatabase } from '../files/sqlite-files.js';
 import { holdLog } from './database-lock.js';
 import type { JobView } from './job-view.js';
 
@@ -23,6 +23,9 @@ export async function showCompanions(view: JobView, files: readonly string[]): P
   for (const file of new Set(files)) {
     // A visible folder is better than a mount, because it also shows the companions that come and go later.
     if (!view.layout.has(file) || view.layout.mountOf(dirname(file))?.kind === 'shown') continue;
+    if (!(await isDatabase(file))) continue;
+    // A reader of a closed database creates these, and cannot delete them because the database is read-only.
+    view.layout.expect(`${file}-wal`, `${file}-shm`);
     let companions = await companionsOf(file);
     if (companions.some(({ suffix }) => suffix === '-wal')) {
       // A mount would outlast the log's deletion, and SQLite would mix its old pages with the database's newer ones.

@@ -31,6 +31,7 @@ export class Layout {
   /** The options that make links, copies and empty folders, by path. */
   readonly #entries = new Map<string, readonly string[]>();
   readonly #rebuilt: string[] = [];
+  readonly #expected: string[] = [];
 
   /** Replaces an earlier mount at the same path. */
   mount(mount: Mount): void {
@@ -58,6 +59,11 @@ export class Layout {
     this.#entries.set(path, ['--file', fd, path]);
   }
 
+  /** Notes files that a program creates only to read a mounted file. They count as scaffold, not as its work. */
+  expect(...paths: string[]): void {
+    this.#expected.push(...paths);
+  }
+
   /** Removes the mount of a host path, because the caller rebuilds that path from folders, copies and links. */
   rebuild(path: string): void {
     this.#mounts.delete(path);
@@ -83,10 +89,10 @@ export class Layout {
     return this.mountOf(path)?.kind === 'shown' || this.#entries.get(path)?.[0] === '--symlink';
   }
 
-  /** Lists the paths below a folder that exist only to hold mounts and links. */
+  /** Lists the paths below a folder that exist only to hold mounts and links, or to read a mounted file. */
   scaffoldIn(folder: string): Set<string> {
     const paths = new Set<string>();
-    for (const path of [...this.#mounts.keys(), ...this.#entries.keys()])
+    for (const path of [...this.#mounts.keys(), ...this.#entries.keys(), ...this.#expected])
       for (let at = path; at !== folder && isWithin(at, folder); at = dirname(at)) paths.add(at);
     return paths;
   }

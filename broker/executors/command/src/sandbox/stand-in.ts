@@ -31,10 +31,11 @@ export async function prune(standIn: string, out: string, scaffold: ReadonlySet<
   });
   if (broken !== undefined) throw new TaskError('invalid_output', `the outputs are over ${MAX_DEPTH} folders deep`);
   // Remove the entries that were made only to hold mounts and links, inner ones first. A folder stays if the program
-  // has written into it.
+  // has written into it. The index of a database's log is not empty, but holds no data of its own.
   for (const entry of made.reverse()) {
     if (entry.stats.isDirectory()) await rmdir(pathOf(entry)).catch(throwIfDiskError);
-    else if (entry.stats.isSymbolicLink() || entry.stats.size === 0) await unlink(pathOf(entry));
+    else if (entry.stats.isSymbolicLink() || entry.stats.size === 0 || entry.path.endsWith('-shm'))
+      await unlink(pathOf(entry));
   }
   const { outputs, others } = await sortOutputs(standIn, out);
   for (const entry of others) await removeTree(pathOf(entry));
