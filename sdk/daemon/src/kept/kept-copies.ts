@@ -98,7 +98,7 @@ export function shownCopy(parent: string, copy: ByteName): string {
 
 /** Returns the notice that tells a watch's user where the replaced results are. */
 export function keptResultsText(paths: readonly string[]): string {
-  return `unless the watch has --no-backup or backup = false, what the job has replaced is kept as ${fewNames(paths)}`;
+  return `what the job has replaced is kept as ${fewNames(paths)}`;
 }
 
 export function fewNames(names: readonly string[]): string {
