@@ -136,6 +136,16 @@ describe.runIf(requires('linux', 'python')).concurrent('after SIGTERM', () => {
     expect(owner.runs()).toEqual(SAVED);
   });
 
+  test.for([LONG, 0])('the successor of a killed up waits for a save of %i s', async (seconds, { owner }) => {
+    const config = task(`exec ${trainer(seconds)}`, 'idempotent = true').replace('stop_sec = 1', 'stop_sec = 600');
+    const { up, id } = await begin(owner, config);
+    up.child.kill('SIGKILL');
+    await eventually(() => expect(isProcessAlive(Number(up.child.pid))).toBe(false));
+    await owner.start('up').says('broker.ready');
+    expect(owner.runs().slice(0, 3)).toEqual(SAVED);
+    expect((await owner.ended(id)).result?.stdout).toBe('resumed\n');
+  });
+
   test.runIf(requires('bubblewrap'))('a sandboxed program saves after its launcher has died', async ({ owner }) => {
     const script = `sh -c 'trap "sleep ${LONG}; echo saved >&2; exit" TERM; echo began >&2; sleep 600 & wait'; :`;
     await owner.up(task(script, 'sandbox = true'));

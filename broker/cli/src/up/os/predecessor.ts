@@ -10,6 +10,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { HOST_FILES } from '@reelhost/daemon/contracts/host-files';
 import { LifeLock, LockedError } from '@reelhost/daemon/fs/life-lock';
 import { processMark } from '@reelhost/daemon/platform/processes';
+import { SAVE_MS } from '@reelhost/protocol/internal';
 import { askToStop } from '../../client/host/requests.js';
 import type { UpLog } from '../../client/state-dir/host-log.js';
 import { loadSqlite } from '../../client/state-dir/lock-database.js';
@@ -83,8 +84,8 @@ async function endOnDemandHost(stateDir: string, log: UpLog): Promise<boolean> {
 }
 
 async function endLeftParts(before: UpStatus, log: UpLog): Promise<void> {
-  const left = before.parts.flatMap(({ name, pid, mark }) =>
-    pid === null || mark === null ? [] : [{ name, pid, mark }],
+  const left = before.parts.flatMap(({ name, executor, pid, mark }) =>
+    pid === null || mark === null ? [] : [{ name, pid, mark, saveMs: executor?.startsWith('task:') ? SAVE_MS : 0 }],
   );
   const lives = ({ pid, mark }: { pid: number; mark: string }): boolean => processMark(pid) === mark;
   const parts = left.filter(lives);
@@ -98,15 +99,20 @@ async function endLeftParts(before: UpStatus, log: UpLog): Promise<void> {
     );
 }
 
-async function endParts<Part extends { readonly pid: number }>(
+/** A component's `saveMs` is the further time that its programs have to save their work. */
+async function endParts<Part extends { readonly pid: number; readonly saveMs: number }>(
   parts: readonly Part[],
   lives: (part: Part) => boolean,
 ): Promise<void> {
-  for (const part of parts.filter(lives)) signal(part.pid, 'SIGTERM');
-  const until = Date.now() + FORCED_STOP_MS;
-  while (parts.some(lives) && Date.now() < until) await wait(POLL_MS);
-  for (const part of parts.filter(lives)) signal(-part.pid, 'SIGKILL');
-  while (parts.some(lives) && Date.now() < until + FORCED_STOP_MS) await wait(POLL_MS);
+  // All tasks share one process, which must get only one signal.
+  for (const pid of new Set(parts.filter(lives).map((part) => part.pid))) signal(pid, 'SIGTERM');
+  const end = async (part: Part): Promise<void> => {
+    const until = Date.now() + FORCED_STOP_MS + part.saveMs;
+    while (lives(part) && Date.now() < until) await wait(POLL_MS);
+    if (lives(part)) signal(-part.pid, 'SIGKILL');
+    while (lives(part) && Date.now() < until + FORCED_STOP_MS) await wait(POLL_MS);
+  };
+  await Promise.all(parts.map(end));
 }
 
 function signal(pid: number, name: NodeJS.Signals): void {

@@ -47,6 +47,8 @@ export async function serveShared(log: Logger): Promise<void> {
   let endSignals = (): void => {};
   await new Promise<void>((resolve) => {
     endSignals = onStopSignal(() => {
+      // A further signal after the death of `up`, as from its successor, must leave the programs their time to save.
+      if (isClosing && !process.stdin.readable) return endGrace();
       isClosing = true;
       // If standard input is still open, the signal came from outside the host, so treat it as a shutdown. `up` stops
       // tasks by message instead, and this process signals itself only when `up` is gone and standard input has ended.
