@@ -160,6 +160,17 @@ test.each([
   expect(Object.keys(keptPaths(dir))).toEqual(copied.map((name) => `lasting/${name}.~1~`));
 });
 
+test('if the input has left, a result that is overwritten only after the job is kept, and each content once', async () => {
+  let known = await runJob(() => write('a.txt', 'card 1'));
+  known = await runJob(() => {}, known);
+  expect(keptTexts(dir)).toEqual({});
+  for (const text of ['card 2', 'card 2', 'card 2', 'card 3']) {
+    known = await runJob(() => {}, known, { hasLeft: true });
+    write('a.txt', text);
+  }
+  expect(keptTexts(dir)).toEqual({ 'lasting/a.txt.~1~': 'card 1', 'lasting/a.txt.~2~': 'card 2' });
+});
+
 test('a correction stays lasting although a job has rewritten it with the same bytes', async () => {
   write('a.txt', 'corrected');
   const known = await runJob(() => write('a.txt', 'corrected'));

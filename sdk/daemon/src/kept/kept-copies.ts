@@ -108,11 +108,15 @@ export function fewNames(names: readonly string[]): string {
 
 /** Gives a file the first free name of a copy of `stem`, by a hard link or a rename. @returns that name */
 export async function nameAsCopy(file: string | Buffer, folder: string, stem: ByteName): Promise<ByteName> {
-  const short = `${dirname(stem)}/${fitted(basename(stem))}`;
   for (let madeAt = Date.now(); ; madeAt += 1_000) {
-    const copy = (short + endingOf(madeAt)) as ByteName;
+    const copy = (copyStemOf(stem) + endingOf(madeAt)) as ByteName;
     if (await tryBackupName(file, pathBelow(folder, copy))) return copy;
   }
+}
+
+/** Returns the path of the copies of `stem` without their ending. */
+export function copyStemOf(stem: ByteName): string {
+  return `${dirname(stem)}/${fitted(basename(stem))}`;
 }
 
 type Naming = (file: string | Buffer) => Promise<ByteName>;

@@ -23,7 +23,7 @@ const MAX_AGE_MS = 30 * 86_400_000;
 const MAX_PER_NAME = 10;
 /** How long one listing serves, so that a job does not cost more among many copies. */
 const LISTING_MS = 60_000;
-const ENDING = /\.~(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)~$/;
+export const ENDING = /\.~(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)~$/;
 
 /** This process's listings by the parent of the kept folder. They include the copies that it has made since. */
 const listings = new Map<string, { readonly listedAt: number; readonly spares: Promise<Map<string, Spare>> }>();

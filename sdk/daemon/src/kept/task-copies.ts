@@ -4,6 +4,8 @@
  *
  * Order of events: `copyBeforeJob` → the task runs → `settleCopies` drops the copies that are equal to their files. The
  * command executor calls both, and the watch does for any other executor. Both can be repeated, by either process.
+ *
+ * If the input has left, equal copies stay, because the task may only have queued the job that overwrites the files.
  */
 import type { BigIntStats } from 'node:fs';
 import { lstat, readlink } from 'node:fs/promises';
@@ -17,6 +19,7 @@ import { haveSameBytes } from '../fs/same-bytes.js';
 import { diskSpace } from '../platform/disk-space.js';
 import { type ByteName, byteName, pathBelow, shownPath } from './byte-paths.js';
 import { copyToKept, dropCopy, type KeepError, removeIncompleteCopies, shownCopy } from './kept-copies.js';
+import { newestLastingIn } from './lasting-copies.js';
 import { limitSpares, sweepSpares } from './spare-copies.js';
 import { findResults, targetOf } from './task-results.js';
 
@@ -82,7 +85,15 @@ export async function copyBeforeJob(job: WatchedJob, order: KeepOrder, signal?: 
     copies.set(file, last.copy);
     earlier.delete(file.name);
   }
-  const chosen = (await withinLimits([...results, ...inputs])).filter((file) => !copies.has(file));
+  const wanted = await withinLimits([...results, ...inputs]);
+  if (order.hasLeft && out !== undefined) {
+    const newestOf = newestLastingIn(out.folder);
+    for (const file of wanted.filter((file) => file.origin !== 'own' && !copies.has(file))) {
+      const copy = await newestOf(file.name);
+      if (copy !== undefined && (await isCopyOf(file, copy))) copies.set(file, copy);
+    }
+  }
+  const chosen = wanted.filter((file) => !copies.has(file));
   const made: [parent: string, copy: ByteName | undefined][] = [];
   for (const parent of parents) {
     const files = chosen.filter((file) => file.parent === parent);
@@ -115,7 +126,11 @@ export function copyFailureText(cause: unknown): string {
  * Drops the copies of the files that the job has left as they were, and records which files it has made. Call it only
  * when the task can no longer write. Never throws: after an error, the remaining copies stay.
  */
-export async function settleCopies(job: WatchedJob, { out, input }: KeepOrder, end: JobEnd = {}): Promise<void> {
+export async function settleCopies(
+  job: WatchedJob,
+  { out, input, hasLeft }: KeepOrder,
+  end: JobEnd = {},
+): Promise<void> {
   const { hasFailed = false, endedAt } = end;
   const { before, ...report } = job.readReport() ?? { kept: [] };
   if (before === undefined) return;
@@ -130,7 +145,8 @@ export async function settleCopies(job: WatchedJob, { out, input }: KeepOrder, e
   const changed: EarlierFile[] = [];
   for (const file of before.files) {
     const isFollowed = dirname(file.name) === dirname(byteName(out.name));
-    if (await dropIfEqual(out.folder, file, isFollowed)) unchanged.set(file.name, file.origin);
+    if (await dropIfEqual(out.folder, file, { isFollowed, stays: hasLeft && file.origin !== 'own' }))
+      unchanged.set(file.name, file.origin);
     else changed.push(file);
   }
   const copies = changed.flatMap(({ copy }) => copy ?? []);
@@ -200,9 +216,14 @@ async function withinLimits(files: readonly Candidate[]): Promise<Candidate[]> {
 
 /**
  * @param isFollowed whether a link with this name stands for its target
+ * @param stays whether the copy stays although it is equal
  * @returns whether the file is as it was. Without a copy, its fingerprint decides
  */
-async function dropIfEqual(parent: string, { name, mark, copy }: EarlierFile, isFollowed = false): Promise<boolean> {
+async function dropIfEqual(
+  parent: string,
+  { name, mark, copy }: EarlierFile,
+  { isFollowed = false, stays = false } = {},
+): Promise<boolean> {
   const entry = pathBelow(parent, name);
   const path = (isFollowed ? await targetOf(entry) : undefined) ?? entry;
   const now = await entryAt(path);
@@ -210,9 +231,17 @@ async function dropIfEqual(parent: string, { name, mark, copy }: EarlierFile, is
   if (copy === undefined) return markOf(now) === mark;
   const kept = pathBelow(keptFolderIn(parent), copy);
   const isEqual = mark.startsWith(`${now.size}:`) && (await hasSameContent(path, kept, now).catch(() => false));
-  if (isEqual) await dropCopy(parent, copy);
+  if (isEqual && !stays) await dropCopy(parent, copy);
   // Another process may have dropped the copy already.
   return isEqual || (markOf(now) === mark && (await entryAt(kept)) === undefined);
+}
+
+async function isCopyOf({ parent, name, through }: Candidate, copy: ByteName): Promise<boolean> {
+  const [path, kept] = [through ?? pathBelow(parent, name), pathBelow(keptFolderIn(parent), copy)];
+  const [now, old] = await Promise.all([entryAt(path), entryAt(kept)]);
+  // A hard link to the file would be overwritten with it.
+  if (now === undefined || now.size !== old?.size || old.nlink > 1n) return false;
+  return hasSameContent(path, kept, now).catch(() => false);
 }
 
 async function hasSameContent(path: Buffer, copy: Buffer, stats: BigIntStats): Promise<boolean> {
