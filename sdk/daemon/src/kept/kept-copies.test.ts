@@ -171,6 +171,19 @@ test('if the input has left, a result that is overwritten only after the job is 
   expect(keptTexts(dir)).toEqual({ 'lasting/a.txt.~1~': 'card 1', 'lasting/a.txt.~2~': 'card 2' });
 });
 
+test('a correction is copied before smaller unedited files, and a film does not keep those from being copied', async () => {
+  const resize = (name: string, bytes: number) => {
+    write(name, '');
+    fs.truncateSync(join(dir, name), bytes);
+  };
+  const sizes = { 'a.1': 20 * MIB, 'a.2': 21 * MIB, 'a.3': 22 * MIB, 'a.txt': 1 };
+  const known = await runJob(() => Object.entries(sizes).map(([name, bytes]) => resize(name, bytes)));
+  resize('a.txt', 23 * MIB);
+  resize('a.mkv', 65 * MIB);
+  await runJob(() => Object.keys(sizes).map((name) => write(name, 'new')), known);
+  expect(Object.keys(keptPaths(dir))).toEqual(['lasting/a.txt.~1~', 'spare/a.1.~1~', 'spare/a.2.~1~']);
+});
+
 test('a correction stays lasting although a job has rewritten it with the same bytes', async () => {
   write('a.txt', 'corrected');
   const known = await runJob(() => write('a.txt', 'corrected'));

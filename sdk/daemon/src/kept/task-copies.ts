@@ -192,7 +192,7 @@ async function inputOf({ input }: KeepOrder): Promise<Candidate[]> {
   return [{ name, mark: markOf(stats), origin: 'own', parent: input.folder, bytes, isUnlimited: false }];
 }
 
-/** Chooses the files to copy, smallest first. */
+/** Chooses the files to copy: those with lasting copies first, and within each kind the smallest first. */
 async function withinLimits(files: readonly Candidate[]): Promise<Candidate[]> {
   const spareBytes = new Map<string, number>();
   for (const parent of new Set(files.filter(({ origin }) => origin === 'own').map((file) => file.parent))) {
@@ -201,8 +201,10 @@ async function withinLimits(files: readonly Candidate[]): Promise<Candidate[]> {
   }
   const chosen = files.filter(({ isUnlimited }) => isUnlimited);
   let leftBytes = MAX_COPIED_BYTES;
-  for (const file of files.filter(({ isUnlimited }) => !isUnlimited).sort((a, b) => a.bytes - b.bytes)) {
-    if (file.bytes > leftBytes) break;
+  const limited = files.filter(({ isUnlimited }) => !isUnlimited);
+  limited.sort((a, b) => Number(a.origin === 'own') - Number(b.origin === 'own') || a.bytes - b.bytes);
+  for (const file of limited) {
+    if (file.bytes > leftBytes) continue;
     if (file.origin === 'own') {
       const freeBytes = (spareBytes.get(file.parent) ?? 0) - file.bytes;
       if (freeBytes < 0) continue;
