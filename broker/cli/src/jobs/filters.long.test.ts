@@ -68,7 +68,10 @@ describe('filters', { timeout: 180_000 }, () => {
     expect(await user.run('cancel', '--all')).toEqual({
       code: 0,
       out: 'cancelled 617 jobs: 600 waiting, 17 running\n',
-      err: 'left out: 2 jobs of a gateway, of Bencher or in a session\n',
+      // The first line appears if the programs take over 2 s to end, as on a busy machine.
+      err: expect.stringMatching(
+        /^(waiting for .* to save and exit.*\n)?left out: 2 jobs of a gateway, of Bencher or in a session\n$/,
+      ),
     });
     expect(runs('never')).toEqual([0]);
     expect(await list('--cancelled', '--task', 'hold,wide')).toHaveLength(617);
