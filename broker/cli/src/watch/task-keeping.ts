@@ -7,9 +7,11 @@
  * copies before it submits the job, and settles them afterwards.
  */
 import { statSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
 import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
 import { type KeepOrder, type KeepReport, WatchedJob } from '@reelhost/daemon/contracts/watched-job';
+import { keptParentOf } from '@reelhost/daemon/fs/kept-folder';
 import { fewNames, keptResultsText, shownCopy } from '@reelhost/daemon/kept/kept-copies';
 import { copyBeforeJob, settleCopies } from '@reelhost/daemon/kept/task-copies';
 import type { BrokerClient } from '@reelhost/sdk';
@@ -41,8 +43,10 @@ export class TaskKeeping {
     const { folder, out, options } = this.setup;
     const job = new WatchedJob(this.stateDir, id);
     const { name, results, inherited, madeDuring } = next;
+    const path = join(out, outName);
+    const parent = this.outNames === undefined ? out : await keptParentOf(out, dirname(path));
     const order: KeepOrder = {
-      out: this.outNames && { folder: out, name: outName, others: this.outNames.longerThan(outName) },
+      out: this.outNames && { folder: parent, name: relative(parent, path), others: this.outNames.longerThan(outName) },
       known: { results, inherited, madeDuring },
       hasLeft: next.displaces === true,
       keepsNothing: options.backup === false,
@@ -101,7 +105,7 @@ export class TaskKeeping {
       this.setup.reporter.report({ event: 'warning', file, job: job.id, message });
     if (kept.length > 0) warn(keptResultsText(kept));
     if (uncopied.length > 0)
-      warn(`the job has changed ${fewNames(uncopied)}, for which 64 MiB of copies were not enough`);
+      warn(`the job has changed ${fewNames(uncopied)}, which could not be read, or did not fit into 64 MiB of copies`);
     if (report.before === undefined && kept.length + uncopied.length > 0)
       job.writeReport({ ...report, kept: [], uncopied: [] });
   }

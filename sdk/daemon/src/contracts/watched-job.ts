@@ -58,7 +58,7 @@ export interface KeepReport {
   readonly known?: KnownResults | undefined;
   /** The paths of the copies that stay. */
   readonly kept: readonly string[];
-  /** The paths of the files that the job has changed, whose lasting copies would have been too large. */
+  /** The paths of the files that the job has changed, which were too large or unreadable for a lasting copy. */
   readonly uncopied?: readonly string[] | undefined;
   readonly inputCopy?: string | undefined;
 }

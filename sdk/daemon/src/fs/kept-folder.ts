@@ -2,8 +2,9 @@
  * Names and creates `.reelhost-kept-UID`, the private folder in which reelhost keeps a user's files from being lost.
  * Each user has a separate one, because several users may write into one output folder.
  */
-import { chmodSync, lstatSync, mkdtempSync, rmdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { chmodSync, constants, lstatSync, mkdtempSync, rmdirSync } from 'node:fs';
+import { access } from 'node:fs/promises';
+import { join, relative } from 'node:path';
 import { Refusal } from '../process/refusal.js';
 import { throwIfDiskError } from './disk-errors.js';
 import { makePrivateFolder } from './private-folder.js';
@@ -11,6 +12,24 @@ import { makePrivateFolder } from './private-folder.js';
 /** Returns the path of this user's kept folder in `parent`, whether or not it exists. */
 export function keptFolderIn(parent: string): string {
   return join(parent, `.reelhost-kept-${process.getuid?.() ?? 0}`);
+}
+
+/**
+ * Chooses the parent of the kept folder for the results in `folder`, which is `top` or lies below it.
+ * @returns the highest of those folders in which this user has a kept folder or may create one, or else `top`
+ */
+export async function keptParentOf(top: string, folder: string): Promise<string> {
+  let parent = top;
+  for (const part of ['', ...relative(top, folder).split('/')]) {
+    parent = join(parent, part);
+    try {
+      await Promise.any([parent, keptFolderIn(parent)].map((path) => access(path, constants.W_OK)));
+      return parent;
+    } catch {
+      // Try the next level. If none is left, the copy reports the cause.
+    }
+  }
+  return top;
 }
 
 /**

@@ -21,7 +21,7 @@ import { type ByteName, byteName, pathBelow, shownPath } from './byte-paths.js';
 import { copyToKept, dropCopy, type KeepError, removeIncompleteCopies, shownCopy } from './kept-copies.js';
 import { newestLastingIn } from './lasting-copies.js';
 import { limitSpares, sweepSpares } from './spare-copies.js';
-import { findResults, targetOf } from './task-results.js';
+import { findResults, isClosed, targetOf } from './task-results.js';
 
 /** A file that is worth a copy. `parent` holds its kept folder. */
 interface Candidate extends EarlierFile {
@@ -85,7 +85,7 @@ export async function copyBeforeJob(job: WatchedJob, order: KeepOrder, signal?: 
     copies.set(file, last.copy);
     earlier.delete(file.name);
   }
-  const wanted = await withinLimits([...results, ...inputs]);
+  const wanted = await withinLimits(await withoutClosed([...results, ...inputs]));
   if (order.hasLeft && out !== undefined) {
     const newestOf = newestLastingIn(out.folder);
     for (const file of wanted.filter((file) => file.origin !== 'own' && !copies.has(file))) {
@@ -190,6 +190,17 @@ async function inputOf({ input }: KeepOrder): Promise<Candidate[]> {
   if (stats?.isFile() !== true) return [];
   const bytes = Number(stats.size);
   return [{ name, mark: markOf(stats), origin: 'own', parent: input.folder, bytes, isUnlimited: false }];
+}
+
+/** Leaves out files such as another user's key beside a result. The result of an input that has left must be copied. */
+async function withoutClosed(files: readonly Candidate[]): Promise<Candidate[]> {
+  const isLeftOut = await Promise.all(
+    files.map(
+      ({ parent, name, origin, isUnlimited }) =>
+        origin === 'foreign' && !isUnlimited && isClosed(pathBelow(parent, name)),
+    ),
+  );
+  return files.filter((_, at) => !isLeftOut[at]);
 }
 
 /** Chooses the files to copy: those with lasting copies first, and within each kind the smallest first. */

@@ -4,15 +4,15 @@
  * without regard to case, as some file systems do. A link with such a name stands for its target, because the task writes
  * through it. A link within a folder is not followed.
  */
-import type { BigIntStats } from 'node:fs';
-import { lstat, readdir, realpath } from 'node:fs/promises';
+import { type BigIntStats, constants } from 'node:fs';
+import { access, lstat, readdir, realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { isBackup } from '../fs/backups.js';
 import { type ByteName, byteName, pathBelow } from './byte-paths.js';
 import { ignoring } from './kept-copies.js';
 
 export interface ResultPlace {
-  /** The watch's output folder. */
+  /** The parent of the kept folder: the watch's output folder, unless its user cannot write there. */
   readonly folder: string;
   /** `{out}`, relative to `folder`. */
   readonly name: string;
@@ -45,6 +45,7 @@ const LISTING_FACTOR = 20;
 const MAX_LISTING_MS = 10_000;
 const LETTER_OR_DIGIT = /^[\p{L}\p{M}\p{N}]/u;
 const isAbsent = ignoring('ENOENT', 'ENOTDIR');
+const isOutOfReach = ignoring('ENOENT', 'ENOTDIR', 'EACCES');
 
 const listings = new Map<string, Listing>();
 
@@ -86,6 +87,15 @@ export async function targetOf(path: Buffer): Promise<Buffer | undefined> {
   return stats?.isSymbolicLink() === true ? realpath(path, 'buffer').catch(() => undefined) : undefined;
 }
 
+/** Whether this user may neither read nor write a file or folder, so that a task cannot overwrite it in place. */
+export async function isClosed(path: Buffer): Promise<boolean> {
+  for (const mode of [constants.R_OK, constants.W_OK]) {
+    const error = await access(path, mode).catch((cause: NodeJS.ErrnoException) => cause);
+    if (error?.code !== 'EACCES') return false;
+  }
+  return true;
+}
+
 function continues(key: string, out: string): boolean {
   return key.startsWith(out) && !LETTER_OR_DIGIT.test(key.slice(out.length));
 }
@@ -108,9 +118,9 @@ async function addResults(
   isMain: boolean,
   through?: Buffer,
 ): Promise<void> {
-  const stats = await lstat(through ?? pathBelow(folder, name), { bigint: true }).catch(isAbsent);
+  const stats = await lstat(through ?? pathBelow(folder, name), { bigint: true }).catch(isOutOfReach);
   if (stats?.isFile() === true || stats?.isSymbolicLink() === true) results.push({ name, stats, isMain, through });
-  if (stats?.isDirectory() !== true) return;
+  if (stats?.isDirectory() !== true || (await isClosed(pathBelow(folder, name)))) return;
   for (const inner of (await readdir(pathBelow(folder, name), 'latin1').catch(isAbsent)) ?? [])
     if (!inner.startsWith('.reelhost-')) await addResults(results, folder, `${name}/${inner}` as ByteName, isMain);
 }

@@ -4,10 +4,11 @@ import { dirname, relative } from 'node:path';
 import type { FinishedFile, FoundFile } from '@reelhost/daemon/contracts/local-run';
 import { isWithin } from '@reelhost/daemon/contracts/task-sandbox';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
+import { keptParentOf } from '@reelhost/daemon/fs/kept-folder';
 import { haveSameBytes } from '@reelhost/daemon/fs/same-bytes';
 import { byteName } from '@reelhost/daemon/kept/byte-paths';
 import { type KeepError, moveToKept, type Original, shownCopy } from '@reelhost/daemon/kept/kept-copies';
-import { limitSpares } from '@reelhost/daemon/kept/spare-copies';
+import { limitSpares, sweepSpares } from '@reelhost/daemon/kept/spare-copies';
 import { originRule } from '@reelhost/daemon/kept/task-copies';
 
 /**
@@ -26,13 +27,15 @@ export async function keepReplaced(
   for (const { to, beside, bytes } of finished.filter(({ replaces }) => replaces)) {
     const old = await lstat(to, { bigint: true }).catch(throwIfDiskError);
     if (old?.isFile() !== true || (Number(old.size) === bytes && (await haveSameBytes(to, beside)))) continue;
-    const parent = isWithin(to, outFolder) ? outFolder : dirname(to);
+    const parent = isWithin(to, outFolder) ? await keptParentOf(outFolder, dirname(to)) : dirname(to);
     const files = byParent.get(parent) ?? [];
     files.push({ name: byteName(relative(parent, to)), isLasting: originOf(old) !== 'own' });
     byParent.set(parent, files);
   }
   const kept: string[][] = [];
   for (const [parent, files] of byParent) {
+    // The watch sweeps only its output folder.
+    if (parent !== outFolder) await sweepSpares(parent, { isBeforeJob: false });
     const moved = await moveToKept(parent, files).catch((error: KeepError) => Promise.reject(error.cause));
     const copies = moved.filter((copy) => copy !== undefined);
     await limitSpares(parent, copies);
