@@ -1,6 +1,8 @@
 /** Compares the content of two files. It follows no link. */
 import { constants, type FileHandle, open } from 'node:fs/promises';
 
+/** Large buffers for thousands of small files would keep the garbage collector busy. */
+const FIRST_BYTES = 4 * 1024;
 const COMPARED_BYTES = 256 * 1024;
 
 /** Whether two files have the same content. A file that cannot be opened counts as different. */
@@ -9,17 +11,18 @@ export async function haveSameBytes(first: string | Buffer, second: string | Buf
   const [one, other] = await Promise.all([first, second].map((path) => open(path, flags).catch(() => undefined)));
   try {
     if (one === undefined || other === undefined) return false;
-    for (;;) {
-      const [ours, theirs] = await Promise.all([nextBytes(one), nextBytes(other)]);
+    for (let bytes = FIRST_BYTES; ; ) {
+      const [ours, theirs] = await Promise.all([nextBytes(one, bytes), nextBytes(other, bytes)]);
       if (!ours.equals(theirs)) return false;
       if (ours.length === 0) return true;
+      if (ours.length === bytes) bytes = COMPARED_BYTES;
     }
   } finally {
     await Promise.all([one?.close(), other?.close()]);
   }
 }
 
-async function nextBytes(file: FileHandle): Promise<Buffer> {
-  const { buffer, bytesRead } = await file.read({ buffer: Buffer.allocUnsafe(COMPARED_BYTES) });
+async function nextBytes(file: FileHandle, bytes: number): Promise<Buffer> {
+  const { buffer, bytesRead } = await file.read({ buffer: Buffer.allocUnsafe(bytes) });
   return buffer.subarray(0, bytesRead);
 }

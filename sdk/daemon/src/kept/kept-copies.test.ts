@@ -184,6 +184,14 @@ test('a correction is copied before smaller unedited files, and a film does not 
   expect(Object.keys(keptPaths(dir))).toEqual(['lasting/a.txt.~1~', 'spare/a.1.~1~', 'spare/a.2.~1~']);
 });
 
+test('among many results, exactly those that differ keep their copies, also if only the last byte does', async () => {
+  const names = Array.from({ length: 150 }, (_, at) => `a/${at % 2}/${at}`);
+  const textOf = (at: number, end = 'x') => 'x'.repeat(at * 2_048) + end;
+  const known = await runJob(() => names.map((name, at) => write(name, textOf(at))));
+  await runJob(() => names.map((name, at) => write(name, textOf(at, [2, 149].includes(at) ? 'y' : 'x'))), known);
+  expect(keptTexts(dir)).toEqual({ 'spare/a/0/2.~1~': textOf(2), 'spare/a/1/149.~1~': textOf(149) });
+});
+
 test('a correction stays lasting although a job has rewritten it with the same bytes', async () => {
   write('a.txt', 'corrected');
   const known = await runJob(() => write('a.txt', 'corrected'));

@@ -13,6 +13,7 @@ import { keptFolderIn, makeKeptFolder } from '../fs/kept-folder.js';
 import { flushFile, flushFolder } from '../platform/flush.js';
 import { processMark } from '../platform/processes.js';
 import { type ByteName, pathBelow, shownPath } from './byte-paths.js';
+import { FILES_AT_ONCE } from './in-batches.js';
 import { endingOf, noteSpare } from './spare-copies.js';
 
 export interface Original {
@@ -26,7 +27,6 @@ export interface Original {
 /** A copy's name must fit in 255 bytes with its ending. */
 const MAX_STEM_BYTES = 255 - endingOf(0).length;
 const DIGEST_LENGTH = 8;
-const COPIES_AT_ONCE = 16;
 const MAX_NAMES_SHOWN = 5;
 const MAX_NAMING_TRIES = 20;
 /** The subfolder for incomplete copies. */
@@ -141,8 +141,8 @@ async function keepAll(
     return copy;
   };
   const copies: (ByteName | undefined)[] = [];
-  for (let at = 0; at < files.length; at += COPIES_AT_ONCE) {
-    const batch = files.slice(at, at + COPIES_AT_ONCE);
+  for (let at = 0; at < files.length; at += FILES_AT_ONCE) {
+    const batch = files.slice(at, at + FILES_AT_ONCE);
     const results = await Promise.allSettled(batch.map(keepOne));
     copies.push(...results.map((result) => (result.status === 'fulfilled' ? result.value : undefined)));
     const failed = results.find((result, each) => result.status === 'rejected' && batch[each]?.isLasting === true);
@@ -190,7 +190,7 @@ async function copyOne(parent: string, from: string | Buffer, name: Naming, job:
     if (!stats.isSymbolicLink()) await flushFile(copy);
     return await name(copy);
   } finally {
-    await fs.rm(copy, { force: true }).catch(() => undefined);
+    await fs.unlink(copy).catch(() => undefined);
   }
 }
 

@@ -9,6 +9,7 @@ import { access, lstat, readdir, realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { isBackup } from '../fs/backups.js';
 import { type ByteName, byteName, pathBelow } from './byte-paths.js';
+import { inBatches } from './in-batches.js';
 import { ignoring } from './kept-copies.js';
 
 export interface ResultPlace {
@@ -76,7 +77,7 @@ export async function findResults(
     if (!isMain && others.some((other) => continues(key, other))) continue;
     const path = byteName(join(dirname(name), entry));
     const target = await targetOf(pathBelow(folder, path));
-    await addResults(results, folder, path, isMain && target === undefined, target);
+    for (const result of await resultsAt(folder, path, isMain && target === undefined, target)) results.push(result);
   }
   return { results, isFresh: listing !== recent };
 }
@@ -111,16 +112,13 @@ async function list(folder: string): Promise<Listing> {
 }
 
 /** Sockets and pipes are left out, because they hold no data. */
-async function addResults(
-  results: Result[],
-  folder: string,
-  name: ByteName,
-  isMain: boolean,
-  through?: Buffer,
-): Promise<void> {
-  const stats = await lstat(through ?? pathBelow(folder, name), { bigint: true }).catch(isOutOfReach);
-  if (stats?.isFile() === true || stats?.isSymbolicLink() === true) results.push({ name, stats, isMain, through });
-  if (stats?.isDirectory() !== true || (await isClosed(pathBelow(folder, name)))) return;
-  for (const inner of (await readdir(pathBelow(folder, name), 'latin1').catch(isAbsent)) ?? [])
-    if (!inner.startsWith('.reelhost-')) await addResults(results, folder, `${name}/${inner}` as ByteName, isMain);
+async function resultsAt(folder: string, name: ByteName, isMain: boolean, through?: Buffer): Promise<Result[]> {
+  const path = pathBelow(folder, name);
+  const stats = await lstat(through ?? path, { bigint: true }).catch(isOutOfReach);
+  if (stats?.isFile() === true || stats?.isSymbolicLink() === true) return [{ name, stats, isMain, through }];
+  if (stats?.isDirectory() !== true || (await isClosed(path))) return [];
+  const names = ((await readdir(path, 'latin1').catch(isAbsent)) ?? []).filter(
+    (inner) => !inner.startsWith('.reelhost-'),
+  );
+  return (await inBatches(names, (inner) => resultsAt(folder, `${name}/${inner}` as ByteName, isMain))).flat();
 }
