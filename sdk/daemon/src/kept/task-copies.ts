@@ -67,6 +67,17 @@ export function originRule(
  */
 export async function copyBeforeJob(job: WatchedJob, order: KeepOrder, signal?: AbortSignal): Promise<void> {
   if (order.keepsNothing) return;
+  // A share such as sshfs reports a file's old size and time until it is read, and cuts the first copy to that size.
+  if (await copyOnce(job, order, { dropsOutdated: true, signal }))
+    await copyOnce(job, order, { dropsOutdated: false, signal });
+}
+
+/** @returns whether it has dropped a copy, because the file has turned out to differ from its listing */
+async function copyOnce(
+  job: WatchedJob,
+  order: KeepOrder,
+  { dropsOutdated, signal }: { dropsOutdated: boolean; signal: AbortSignal | undefined },
+): Promise<boolean> {
   const { out, input } = order;
   const report = job.readReport();
   const parents = [out?.folder, input?.folder].filter((parent) => parent !== undefined);
@@ -106,6 +117,15 @@ export async function copyBeforeJob(job: WatchedJob, order: KeepOrder, signal?: 
     for (const [each, file] of files.entries()) copies.set(file, named[each]);
     for (const copy of named) made.push([parent, copy]);
   }
+  let hasDropped = false;
+  for (const file of dropsOutdated ? chosen : []) {
+    const copy = copies.get(file);
+    const now = await entryAt(file.through ?? pathBelow(file.parent, file.name));
+    if (copy === undefined || now === undefined || markOf(now) === file.mark) continue;
+    await dropCopy(file.parent, copy);
+    copies.delete(file);
+    hasDropped = true;
+  }
   const stored = (file: Candidate): EarlierFile => {
     const { name, mark, origin } = file;
     return { name, mark, origin, copy: copies.get(file) };
@@ -113,6 +133,7 @@ export async function copyBeforeJob(job: WatchedJob, order: KeepOrder, signal?: 
   const superseded = [...earlier.values()].flatMap(({ copy }) => (out && copy ? shownCopy(out.folder, copy) : []));
   const before = { at, files: results.map(stored), input: inputs.map(stored)[0] };
   job.writeReport({ ...report, before, kept: [...(report?.kept ?? []), ...superseded] });
+  return hasDropped;
 }
 
 export function copyFailureText(cause: unknown): string {
