@@ -18,6 +18,7 @@ import { keptFolderIn } from '../fs/kept-folder.js';
 import { haveSameBytes } from '../fs/same-bytes.js';
 import { diskSpace } from '../platform/disk-space.js';
 import { type ByteName, byteName, pathBelow, shownPath } from './byte-paths.js';
+import { inBatches } from './in-batches.js';
 import { copyToKept, dropCopy, type KeepError, removeIncompleteCopies, shownCopy } from './kept-copies.js';
 import { newestLastingIn } from './lasting-copies.js';
 import { limitSpares, sweepSpares } from './spare-copies.js';
@@ -99,10 +100,11 @@ async function copyOnce(
   const wanted = await withinLimits(await withoutClosed([...results, ...inputs]));
   if (order.hasLeft && out !== undefined) {
     const newestOf = newestLastingIn(out.folder);
-    for (const file of wanted.filter((file) => file.origin !== 'own' && !copies.has(file))) {
+    const lasting = wanted.filter((file) => file.origin !== 'own' && !copies.has(file));
+    await inBatches(lasting, async (file) => {
       const copy = await newestOf(file.name);
       if (copy !== undefined && (await isCopyOf(file, copy))) copies.set(file, copy);
-    }
+    });
   }
   const chosen = wanted.filter((file) => !copies.has(file));
   const made: [parent: string, copy: ByteName | undefined][] = [];
@@ -118,14 +120,14 @@ async function copyOnce(
     for (const copy of named) made.push([parent, copy]);
   }
   let hasDropped = false;
-  for (const file of dropsOutdated ? chosen : []) {
+  await inBatches(dropsOutdated ? chosen : [], async (file) => {
     const copy = copies.get(file);
     const now = await entryAt(file.through ?? pathBelow(file.parent, file.name));
-    if (copy === undefined || now === undefined || markOf(now) === file.mark) continue;
+    if (copy === undefined || now === undefined || markOf(now) === file.mark) return;
     await dropCopy(file.parent, copy);
     copies.delete(file);
     hasDropped = true;
-  }
+  });
   const stored = (file: Candidate): EarlierFile => {
     const { name, mark, origin } = file;
     return { name, mark, origin, copy: copies.get(file) };
@@ -163,13 +165,12 @@ export async function settleCopies(
   if (out === undefined) return job.writeReport({ ...report, inputCopy });
   const to = endedAt ?? Date.now();
   const unchanged = new Map<ByteName, Origin>();
-  const changed: EarlierFile[] = [];
-  for (const file of before.files) {
+  await inBatches(before.files, async (file) => {
     const isFollowed = dirname(file.name) === dirname(byteName(out.name));
-    if (await dropIfEqual(out.folder, file, { isFollowed, stays: hasLeft && file.origin !== 'own' }))
-      unchanged.set(file.name, file.origin);
-    else changed.push(file);
-  }
+    const stays = hasLeft && file.origin !== 'own';
+    if (await dropIfEqual(out.folder, file, { isFollowed, stays })) unchanged.set(file.name, file.origin);
+  });
+  const changed = before.files.filter(({ name }) => !unchanged.has(name));
   const copies = changed.flatMap(({ copy }) => copy ?? []);
   if (!hasFailed) await limitSpares(out.folder, copies);
   const after = await findResults(out, 'after').catch(() => ({ results: [], isFresh: true }));
