@@ -31,6 +31,7 @@ import { withoutFigures, withShortIds } from '../terminal/wait-reasons.js';
 import { type Attempt, Backlog, type Work } from './backlog.js';
 import { feedOf } from './feed.js';
 import { continueSteps, findRetried, hasChangedStep, submitOnce } from './file-job.js';
+import { hasFilledDisk } from './filled-disk.js';
 import { printFirstRunHint } from './first-run-hint.js';
 import type { WatchedFile } from './folder.js';
 import { FolderPresence } from './folder-presence.js';
@@ -324,8 +325,8 @@ class Watcher {
       return this.#backlog.startAfresh(ended, job.jobId);
     for (const message of this.setup.options.task === undefined ? [] : await readStepWarnings(client, [job.jobId]))
       reporter.report({ event: 'warning', file: memo.name, job: job.jobId, message });
-    const isFull = outcome.state === 'discarded' && outcome.error.type === 'disk_full';
-    if (isFull && this.setup.options.task === undefined) await removeSpares(this.setup.out);
+    const { out, options } = this.setup;
+    if (options.task === undefined && (await hasFilledDisk(outcome, out, memo.name))) await removeSpares(out);
     const mayEdit = await this.setup.feed.mayEdit(client);
     // The job may have failed because a folder is missing. Check before recording the outcome, so that an encode's
     // disk error does not count against the file.

@@ -11,7 +11,7 @@ import { chunkFolderOf, openChunkFolder, removeChunks } from '@reelhost/daemon/c
 import { jobFile, type LocalRunOrder, markOf } from '@reelhost/daemon/contracts/local-run';
 import { isDiskError, pathExists } from '@reelhost/daemon/fs/disk-errors';
 import { fullDiskCode } from '@reelhost/protocol/internal';
-import { type JsonObject, TaskError } from '@reelhost/sdk';
+import { BrokerError, type JsonObject, TaskError } from '@reelhost/sdk';
 import { Spool } from '../local/command-log.js';
 import { asDiskFailure } from '../local/disk-failures.js';
 import { JobDisks } from '../local/job-disks.js';
@@ -222,6 +222,9 @@ function markAt(path: string): string {
 
 function asTaskError(cause: unknown, folder: string): unknown {
   const { code, message, path, errno } = cause as NodeJS.ErrnoException;
+  // The broker has refused a part, which says nothing about the output's disk.
+  if (code === 'disk_full' && (cause as Error).cause instanceof BrokerError)
+    return new TaskError(code, message, { details: { reason: 'state_dir' }, cause });
   if (fullDiskCode(cause) !== undefined || code === 'disk_full') {
     // Keep the message if it comes from our own check of free space, because only that message states the sizes.
     const text =
