@@ -1,12 +1,11 @@
 /** Which marks a name keeps from its earlier versions. */
-import { linkSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import fs, { linkSync, rmSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { fileMark } from '@reelhost/daemon/contracts/local-run';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
 import { fingerprintsAfter } from './result-fingerprints.js';
-
-vi.mock('node:fs', { spy: true });
 
 const NONE = { results: [] };
 const marksOf = (...names) => names.map((name) => fileMark(join(dir, name)));
@@ -50,7 +49,12 @@ it('lists a large folder once for several jobs, and still keeps the segments tha
   vi.useFakeTimers({ toFake: ['setTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   for (let at = 0; at < 1_100; at += 1) writeFileSync(join(dir, `other${at}.ts`), '');
-  readdirSync.mockClear();
+  const readdirSync = vi.spyOn(fs, 'readdirSync');
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    readdirSync.mockRestore();
+    syncBuiltinESMExports();
+  });
   const { results } = [2, 1, 4, 1].reduce((earlier, segments) => deliver(earlier, segments), NONE);
   expect(results).toEqual(expect.arrayContaining(marksOf('list', '0', '1', '2', '3')));
   expect(readdirSync).toHaveBeenCalledTimes(1);
