@@ -115,7 +115,7 @@ function noteIfForgotten(core: Core, { step }: Job): void {
   if (step?.owner?.init === undefined || !core.world.processes.isExiting(step.owner.init)) return;
   const parent = core.jobs.get(step.parent);
   const execution = parent === undefined ? null : executionOf(core, parent);
-  const text = `the container or PID namespace of its ${stepTitle(step)} ended before that step; let the script wait for it`;
+  const text = `the PID namespace of its ${stepTitle(step)} ended before that step; let the script wait for it`;
   if (execution !== null) noteMissingStep(core, execution, text);
 }
 
