@@ -355,6 +355,8 @@ func (r *runner) job(order *core.Order, terms core.Terms) *Job {
 	}
 	if terms.SessionsDir != "" && order.SessionID != "" {
 		job.directory = filepath.Join(terms.SessionsDir, order.SessionID)
+	} else if terms.SessionsDir != "" {
+		job.outputDir = filepath.Join(filepath.Dir(terms.SessionsDir), "output")
 	}
 	job.report = func(progress json.RawMessage) {
 		r.link.do(func(now time.Time) { r.core.Progress(now, order.ExecutionID, progress) })

@@ -34,6 +34,7 @@ type Job struct {
 	Stdout, Stderr io.Writer
 
 	directory   string // of the session
+	outputDir   string // of all jobs; empty in a session
 	report      func(progress json.RawMessage)
 	runner      *runner
 	executionID string
@@ -131,6 +132,9 @@ func (j *Job) command(ctx context.Context, keepsDaemons bool, name string, args 
 	command.Dir = j.directory
 	command.WaitDelay = killAfter
 	if command.Err == nil {
+		if !j.isStopped() {
+			j.markEnding(false)
+		}
 		var marker string
 		marker, command.Err = j.runner.programs.add(ctx, owner{j, ctx.Done(), keepsDaemons}, command)
 		start.onStart = setEnv(command, marker)

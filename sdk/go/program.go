@@ -112,6 +112,10 @@ func (p *programs) add(ctx context.Context, owner owner, command *exec.Cmd) (str
 
 // terminate sends SIGTERM once, however many programs the group has. Without a guard, program leads its own group.
 func (g *group) terminate(program int) {
+	// A shutdown may have ended a script while its job still has time, and left the commands of its steps behind.
+	if g.job.outputDir != "" && (g.job.isStopped() || g.job.runner.isStopping()) {
+		g.job.markEnding(true)
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.isGone {

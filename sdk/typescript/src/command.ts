@@ -67,7 +67,8 @@ const MAX_LINE_CHARACTERS = 500;
 /**
  * Runs a program until it ends. `signal` ends it early; `isStopping` returns whether the executor is stopping. `warn`
  * receives warnings about killed processes and lost output. If processes that the program started outlive it,
- * `noteLeftovers` receives the period from its exit until they ended or were killed.
+ * `noteLeftovers` receives the period from its exit until they ended or were killed. `beforeTerminate` is called
+ * before the processes get SIGTERM.
  * @throws TaskError `command_failed`; the reason of `signal` after an abort
  */
 export async function runCommand(
@@ -78,6 +79,7 @@ export async function runCommand(
   warn: (message: string) => void,
   jobOutput?: OutputSink,
   noteLeftovers?: (period: LeftoverPeriod) => void,
+  beforeTerminate?: () => void,
 ): Promise<CommandResult> {
   signal.throwIfAborted();
   const [program = '', ...args] = argv;
@@ -107,7 +109,7 @@ export async function runCommand(
   }
   guard.watch(child.pid, keepDaemons);
   const tree = new ProcessTree(child.pid, marker, keepDaemons);
-  const ending = new Ending(tree, () => (isStopping() ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS));
+  const ending = new Ending(tree, () => (isStopping() ? KILL_AFTER_STOPPING_MS : KILL_AFTER_MS), beforeTerminate);
   const abort = (): void => ending.terminate();
   signal.addEventListener('abort', abort, { once: true });
   const endKillOrder = onKillOrder(signal, () => void ending.kill());
@@ -162,19 +164,22 @@ class Ending {
   signalled: number | undefined;
   readonly #tree: ProcessTree;
   readonly #killAfterMs: () => number;
+  readonly #beforeTerminate: (() => void) | undefined;
   #phase: 'running' | 'terminated' | 'killed' = 'running';
   #timer: NodeJS.Timeout | undefined;
   #killed: Promise<void> | undefined;
 
-  constructor(tree: ProcessTree, killAfterMs: () => number) {
+  constructor(tree: ProcessTree, killAfterMs: () => number, beforeTerminate?: () => void) {
     this.#tree = tree;
     this.#killAfterMs = killAfterMs;
+    this.#beforeTerminate = beforeTerminate;
   }
 
   /** Sends SIGTERM and schedules SIGKILL. Later calls do nothing. */
   terminate(): void {
     if (this.#phase !== 'running') return;
     this.#phase = 'terminated';
+    this.#beforeTerminate?.();
     this.signalled = Date.now();
     this.#tree.send('SIGTERM');
     this.#timer = setTimeout(() => this.kill(), this.#killAfterMs());

@@ -19,6 +19,7 @@ import { LEFTOVER_GRACE_MS } from './command.js';
 import { type AbortCause, abortReport, type Report } from './core/execution-table.js';
 import { jsonTextOf } from './core/json-text.js';
 import type { OutcomeFetcher } from './dependency.js';
+import { markEnding } from './ending-marker.js';
 import { describeFailure, TaskError } from './errors.js';
 import { type ConnectionTerms, IDLE_TERMS } from './hello-reply.js';
 import { type InterruptWhen, onInterruption, saveOf } from './interruption.js';
@@ -256,13 +257,25 @@ export class Run {
     return this.#programs;
   }
 
+  #markEnding(isSet: boolean): void {
+    if (this.#order.session_id !== undefined || this.hasSuccessor) return;
+    markEnding(this.#hooks.limits().sessionsDir, this.#order.job_id, isSet);
+  }
+
   #context(): TaskContext {
     return taskContext({
       order: this.#order,
       terms: this.#hooks.limits(),
       fetchOutcome: this.#hooks.fetchOutcome,
       signal: () => this.#abortController().signal,
-      programs: () => this.#jobPrograms(),
+      programs: () => {
+        if (this.#cause === undefined && this.#handlerEnd === undefined) this.#markEnding(false);
+        return this.#jobPrograms();
+      },
+      noteEnding: () => {
+        // A shutdown may have ended a script while its job still has time, and left the commands of its steps behind.
+        if (this.#cause !== undefined || this.#hooks.isStopping?.() === true) this.#markEnding(true);
+      },
       reason: () => {
         if (this.#cause !== undefined && this.#cause !== 'not_wanted') return this.#cause;
         return this.#controller?.signal.aborted ? 'cancel' : undefined;

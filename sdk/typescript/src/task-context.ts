@@ -90,6 +90,8 @@ export interface ContextSource {
   readonly terms: ConnectionTerms;
   signal(): AbortSignal;
   programs(): JobPrograms;
+  /** Call this before a program gets SIGTERM. */
+  noteEnding(): void;
   log(level: keyof JobLog, message: string): void;
   readonly output?: OutputSink | undefined;
   reason(): AbortReason | undefined;
@@ -151,6 +153,7 @@ export function taskContext(source: ContextSource): TaskContext {
           (text) => log('warn', text),
           output,
           noteLeftovers,
+          source.noteEnding,
         ),
       ),
     noteLeftovers,

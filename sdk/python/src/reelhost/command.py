@@ -58,6 +58,8 @@ class _Cancellable(Protocol):
 
     def _note_ending(self) -> None: ...
 
+    def _before_terminate(self) -> None: ...
+
     def _note_leftovers(self, since: float, killed: bool, signalled: float | None) -> None: ...
 
     def on_cancel(self, hook: Callable[[], object]) -> contextlib.AbstractContextManager[None]: ...
@@ -107,6 +109,7 @@ class _Program:
             timer = threading.Timer(kill_after, self.kill)
             timer.daemon = True
             if self._timer is None:
+                self.job._before_terminate()
                 self.signalled = time.time()
                 self._tree.send(signal.SIGTERM)
                 self._timer = timer

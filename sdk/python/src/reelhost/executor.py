@@ -21,6 +21,7 @@ from .arguments import reader_of, warn_of_annotations
 from .command import kill_programs
 from .connection import LOG, Connection, chance, check_names
 from .dependency import read_dependency
+from .ending_marker import mark_ending
 from .errors import TaskError
 from .job import Job
 from .protocol import Abandoned, Cancel, ExecutorCore, Log, Order, Report, Run, failure, json_text, success
@@ -285,7 +286,7 @@ class Executor:
             session = _args_of(order).get("session")
             spec = session.get("spec") if isinstance(session, dict) else None
         after = order.message.fields.get("after", ())
-        return Job(
+        job = Job(
             order.job_id,
             order.task,
             attempt=order.attempt,
@@ -300,6 +301,9 @@ class Executor:
             report=partial(self._report, order),
             output=partial(self._print, order) if keeps_output else None,
         )
+        if core.terms.sessions_dir and not order.session_id:
+            job._mark_ending = partial(mark_ending, core.terms.sessions_dir, order.job_id)
+        return job
 
     def _print(self, order: Order, stream: Stream, data: bytes) -> None:
         self._tell(lambda core, _: core.output(order.execution_id, stream, data))

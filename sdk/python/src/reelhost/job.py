@@ -71,6 +71,7 @@ class Job:
         self._leftovers: tuple[Mapping[str, Any], ...] = ()
         self._work = JobWork()
         self._is_executor_stopping: Callable[[], bool] = lambda: False
+        self._mark_ending: Callable[[bool], None] = lambda is_set: None
         self._has_lost_program = False
         """A shutdown may have ended one of its programs, so a failure of the handler counts as an interruption."""
         self._is_stopped = False
@@ -151,6 +152,8 @@ class Job:
         if keep_daemons is None:
             keep_daemons = host_settings.keeps_daemons()
         with self._work.program(command.name_of(argv), keep_daemons, self._cut_off) as cut_off:
+            if not self._is_stopped:
+                self._mark_ending(False)
             return command.run(
                 self,
                 argv,
@@ -198,6 +201,11 @@ class Job:
     def _note_ending(self) -> None:
         """Tells the broker that a stop ends the job's programs, so that their steps keep their time to save."""
         self._report({"stage": "stopping", "ending": True})
+
+    def _before_terminate(self) -> None:
+        """A shutdown may have ended a script while its job still has time, and left its steps' commands behind."""
+        if self._is_stopped or self._is_executor_stopping():
+            self._mark_ending(True)
 
     def _cut_off(self) -> None:
         """The job has failed, and ends or refuses a program. A loop that watches the job must not try again."""
