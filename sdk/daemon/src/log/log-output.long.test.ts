@@ -12,7 +12,7 @@ import { LOG_LIMITS } from './log-output.js';
 const folder = mkdtempSync(join(tmpdir(), 'rh-log-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-const PACKAGE = fileURLToPath(new URL('../../dist/index.js', import.meta.url));
+const PACKAGE = fileURLToPath(new URL('../../dist/log/daemon-log.js', import.meta.url));
 let files = 0;
 
 type Line = { event: string; level: number; n?: number; lines?: number; stack?: string; text?: string };
