@@ -235,7 +235,7 @@ describe('status and health when nothing runs', () => {
 });
 
 it('a command in a folder that was removed says so', () => {
-  const script = 'mkdir gone && cd gone && rmdir ../gone && exec "$0" "$1" jobs';
+  const script = 'mkdir gone && cd gone && rmdir ../gone && exec "$0" "$1" jobs --state-dir state';
   const { stderr } = spawnSync('sh', ['-c', script, process.execPath, REELHOST], { encoding: 'utf8', cwd: dir });
   expect(stderr).toBe('reelhost: the current folder was removed; change to another one\n');
 });
