@@ -157,7 +157,9 @@ describe.runIf(requires('linux'))('pause --now', () => {
     await pauseNow(' --wait');
     expect(job.states()).toBe('gone');
     await cancelled;
-    expect((await host.reelhost(`follow ${job.id}`)).err).toContain('killed sh with SIGKILL: it was still running 5 s');
+    expect((await host.reelhost(`follow ${job.id}`)).err).toContain(
+      'killed sh with SIGKILL: it was still running 30 s',
+    );
   });
 
   it('continues a program that stops itself when it wakes, as script(1) does', async () => {
