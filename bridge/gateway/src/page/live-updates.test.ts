@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { DatabaseAway } from '../store/database.js';
 import { sendUpdates } from './live-updates.js';
 
-const IDLE = { queue: [], machines: [], work: [], failures: [] };
+const IDLE = { queue: [], taskQueue: [], machines: [], work: [], failures: [] };
 
 /** Opens a dashboard's event stream on an injected clock. */
 function openStream() {
