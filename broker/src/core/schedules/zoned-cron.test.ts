@@ -1,4 +1,4 @@
-/** The changes of the clocks are those that `zdump -v -c 2026,2027 ZONE` prints. */
+/** The changes of the clocks are those that `zdump -v -c 2026,2028 ZONE` prints. */
 import { expect, it } from 'vitest';
 import { SharedHost } from '../../../tests/shared-host.js';
 import { parseCron } from './cron.js';
@@ -22,6 +22,12 @@ it.each([
   expect(times.map((at) => zonedAtOrAfter(cron, zone, at))).toEqual(times);
   expect(times.slice(0, -1).map((at) => zonedAtOrAfter(cron, zone, at + 1))).toEqual(times.slice(1));
   expect(times.map((at) => zonedAtOrBefore(cron, zone, at + 600_000, times[0]))).toEqual(times);
+});
+
+it('a cron with fixed times does not fire again in a repeated hour', () => {
+  // Berlin has 02:00 to 03:00 twice, from 00:00 UTC and from 01:00 UTC. So 01:45 UTC is the second 02:45.
+  const next = zonedAtOrAfter(parseCron('15,45 1-3 * * *'), 'Europe/Berlin', Date.parse('2027-10-31T01:19Z'));
+  expect(next).toBe(Date.parse('2027-10-31T02:15Z'));
 });
 
 it('a schedule keeps its zone over a restart, and shows its definition', () => {
