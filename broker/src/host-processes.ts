@@ -5,10 +5,12 @@
  * uncertain match counts as not found. Watching the wrong process would free a resource too early, or hold it for
  * hours.
  */
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+
+import { readFileSync, readlinkSync } from 'node:fs';
 import { bootId } from '@reelhost/daemon/platform/boot';
 import { processesWithVariable } from '@reelhost/daemon/platform/environments';
-import { hasProcessEnded } from '@reelhost/daemon/platform/processes';
+import { readProcStat } from '@reelhost/daemon/platform/proc-file';
+import { hasProcessEnded, pidsInProc } from '@reelhost/daemon/platform/processes';
 import type { HostProcess, Processes } from './core/index.js';
 import { durableFingerprint } from './process-fingerprint.js';
 
@@ -29,7 +31,7 @@ export function hostProcesses(): Processes {
     if (namespace === namespaceOf('self')) return pid;
     // Find the processes that have this pid in their own PID namespace. The executor is connected, so it is among them,
     // unless the broker cannot see its namespace.
-    const named = allPids().filter((each) => ownPidOf(each) === pid);
+    const named = pidsInProc().filter((each) => ownPidOf(each) === pid);
     if (namespace !== null) return named.find((each) => namespaceOf(each) === namespace) ?? null;
     const isCertain = named.length === 1 && named[0] === pid && pid > 1;
     // An empty command line would not prove a kernel thread, because a program also has one during `exec`.
@@ -68,9 +70,7 @@ function ownPidOf(pid: number): number | null {
 }
 
 function hasFlag(pid: number, flag: number): boolean {
-  const stat = read(`/proc/${pid}/stat`);
-  const flags = Number(stat.slice(stat.lastIndexOf(')')).split(' ')[7]);
-  return (flags & flag) !== 0;
+  return ((readProcStat(pid)?.flags ?? 0) & flag) !== 0;
 }
 
 function cachedBriefly<Args extends unknown[]>(check: (...args: Args) => boolean): (...args: Args) => boolean {
@@ -82,10 +82,6 @@ function cachedBriefly<Args extends unknown[]>(check: (...args: Args) => boolean
     }
     return last.answer;
   };
-}
-
-function allPids(): number[] {
-  return readdirSync('/proc').map(Number).filter(Number.isInteger);
 }
 
 /** Reads a file of a process in /proc. Returns '' if the process has ended or its file is not readable. */

@@ -4,11 +4,11 @@
  */
 import { readlinkSync } from 'node:fs';
 import { basename } from 'node:path';
-import { readProcFile } from './proc-file.js';
+import { readProcStat } from './proc-file.js';
 
 /** Whether the thread `id` is in state D. A pid names its process's main thread. False if the state cannot be read. */
 export function isInDiskSleep(id: number): boolean {
-  return stateOf(id) === 'D';
+  return readProcStat(id)?.state === 'D';
 }
 
 /**
@@ -16,17 +16,8 @@ export function isInDiskSleep(id: number): boolean {
  * the thread has nothing else to wait for.
  */
 export function isInAnySleep(id: number): boolean {
-  const state = stateOf(id);
+  const state = readProcStat(id)?.state;
   return state === 'D' || state === 'S';
-}
-
-function stateOf(id: number): string | undefined {
-  try {
-    const stat = readProcFile(id, 'stat');
-    return stat[stat.lastIndexOf(')') + 2];
-  } catch {
-    return undefined;
-  }
 }
 
 /** The id of the calling thread in /proc. Without /proc it is 0, which names no thread. */

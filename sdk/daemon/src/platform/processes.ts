@@ -5,7 +5,7 @@
  */
 import { readdirSync, readlinkSync } from 'node:fs';
 import { basename, isAbsolute } from 'node:path';
-import { readProcFile } from './proc-file.js';
+import { readProcStat } from './proc-file.js';
 import { ps } from './ps.js';
 
 export interface ProcessIdentity {
@@ -94,24 +94,11 @@ function rowOf(pid: number): Row | undefined {
 
 function rowsOfProc(pids: readonly number[]): Row[] {
   return pids.flatMap((pid) => {
-    try {
-      const stat = readProcFile(pid, 'stat');
-      // The name in parentheses may itself hold parentheses and blanks; the fields begin after the last one.
-      const end = stat.lastIndexOf(')');
-      const fields = stat.slice(end + 2).split(' ', 20);
-      return {
-        pid,
-        name: stat.slice(stat.indexOf('(') + 1, end),
-        parent: Number(fields[1]),
-        group: Number(fields[2]),
-        threads: Math.max(1, Number(fields[17])),
-        start: fields[19] ?? '',
-        isAlive: fields[0] !== 'Z' && fields[0] !== 'X',
-        isStopped: fields[0] === 'T',
-      };
-    } catch {
-      return []; // It has ended.
-    }
+    const stat = readProcStat(pid);
+    if (stat === undefined) return [];
+    const { name, parent, group, threads, start, state } = stat;
+    const isAlive = state !== 'Z' && state !== 'X';
+    return { pid, name, parent, group, threads, start, isAlive, isStopped: state === 'T' };
   });
 }
 

@@ -9,9 +9,11 @@
  *
  * Only /proc is read, and no link in it is followed, because its target may lie on a hung mount.
  */
+
 import { constants, lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { basename } from 'node:path';
 import { processesWithVariable } from '@reelhost/daemon/platform/environments';
+import { readProcStat } from '@reelhost/daemon/platform/proc-file';
 import { holdTree, livingMembers, type ProcessTree } from './process-tree.js';
 
 const BLOCK_WITHIN_MS = 1_000;
@@ -100,7 +102,7 @@ function findWriters(tree: ProcessTree): Writer[] {
   const pythons = members.filter((pid) => basename(linkOf(`${pid}/exe`)).startsWith('python'));
   return processesWithVariable('PYTHONUNBUFFERED', '', pythons).flatMap(({ pid, value }) => {
     const pipe = outputPipeOf(pid);
-    if (value === '' || value === '0' || pipe === undefined || statOf(`${pid}`).state === 'T') return [];
+    if (value === '' || value === '0' || pipe === undefined || readProcStat(pid)?.state === 'T') return [];
     const readers = members.filter((other) => other !== pid && reads(other, pipe));
     return readers.length === 0 ? [] : { pid, readers, earlier: activityOf(pid) };
   });
@@ -142,17 +144,10 @@ function activityOf(pid: number): Activity {
   return {
     // Match a substring, because newer kernels call this wait channel `anon_pipe_write`.
     isBlocked: threads.some((thread) => textOf(`${thread}/wchan`).includes('pipe_write')),
-    isRunnable: threads.some((thread) => statOf(thread).state === 'R'),
-    ticks: statOf(`${pid}`).ticks,
+    isRunnable: threads.some((thread) => readProcStat(thread)?.state === 'R'),
+    ticks: readProcStat(pid)?.ticks ?? 0,
     children: threads.map((thread) => textOf(`${thread}/children`)).join(''),
   };
-}
-
-/** See proc_pid_stat(5). `ticks` is the CPU time, with that of the children that have ended. */
-function statOf(task: string): { readonly state: string | undefined; readonly ticks: number } {
-  const stat = textOf(`${task}/stat`);
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return { state: fields[0], ticks: fields.slice(11, 15).reduce((sum, field) => sum + Number(field), 0) };
 }
 
 function textOf(entry: string): string {
