@@ -44,7 +44,7 @@ export function JobName({ job }: { job: Named }): JSX.Element {
 export function CancelJob({ job, disabled }: { job: Named; disabled: boolean }): JSX.Element {
   return (
     <Act
-      call={['DELETE', `api/jobs/${encodeURIComponent(job.id)}`]}
+      call={['DELETE', `api/jobs/${encodeURIComponent(job.id)}?by=operator`]}
       name="Cancel"
       about={titleOf(job)}
       question="The job ends, and its unpublished output is removed."

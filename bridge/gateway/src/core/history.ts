@@ -12,6 +12,10 @@ export const STATE_FILTERS: ReadonlyMap<string, readonly JobState[]> = new Map<s
   ['cancelled', ['Cancelled']],
 ]);
 
+/** In which role a caller cancels a job. Its token does not show that, because a sender may hold the internal token. */
+export const CANCELLERS = ['operator', 'sender', 'timeout'] as const;
+export type Canceller = (typeof CANCELLERS)[number];
+
 export interface JobSummary {
   readonly id: string;
   readonly name: string | null;
@@ -29,7 +33,7 @@ export interface JobSummary {
   readonly createdAt: string | null;
   readonly startedAt: string | null;
   readonly finishedAt: string | null;
-  readonly cancel: { readonly reason: string; readonly why: string | null } | null;
+  readonly cancel: { readonly reason: string; readonly why: string | null; readonly by?: Canceller } | null;
   readonly error: { readonly code: string; readonly message: string; readonly op?: string } | null;
   readonly waiting: Waiting | null;
 }

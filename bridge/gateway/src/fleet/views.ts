@@ -6,6 +6,7 @@
 import type { Capabilities } from '@reelhost/reelbolt-protocol';
 import { uncheckedRequirements } from '@reelhost/reelbolt-protocol/requirements';
 import type { Drain } from '../core/causes.js';
+import type { JobSummary } from '../core/history.js';
 import type { Quarantine } from '../core/quarantine.js';
 import { type Lane, type RunnerIdentity, runnerIdOf, unmet } from '../core/routing.js';
 import type { Ops } from '../jobs/ops.js';
@@ -23,6 +24,11 @@ export function quarantineView(quarantine: Quarantine | undefined): Quarantine<s
   return { ...quarantine, since: new Date(since).toISOString(), until: new Date(until).toISOString() };
 }
 
+export function cancelView(job: Pick<Job, 'cancelReason' | 'cancelWhy' | 'cancelBy'>): JobSummary['cancel'] {
+  const { cancelReason: reason, cancelWhy: why, cancelBy: by } = job;
+  return reason === null ? null : { reason, why, ...(by !== null && { by }) };
+}
+
 /** Builds a job as the API shows it to an engine client. `sessionId` is present only if the job has a session. */
 export function jobView(job: Job, runners: Runners): Record<string, unknown> {
   const held = runners.ofJob(job.id)?.held;
@@ -30,7 +36,7 @@ export function jobView(job: Job, runners: Runners): Record<string, unknown> {
   const error = parsed(job.failure) as { readonly class: string } | null;
   return {
     id: job.id,
-    name: job.name ?? null,
+    name: job.title ?? job.name ?? null,
     sender: job.sender ?? undefined,
     state: job.state,
     sessionId: job.sessionId ?? undefined,
@@ -57,7 +63,7 @@ export function jobView(job: Job, runners: Runners): Record<string, unknown> {
     createdAt: time(job.createdAt),
     startedAt: time(job.startedAt),
     finishedAt: time(job.finishedAt),
-    cancel: job.cancelReason === null ? null : { reason: job.cancelReason, why: job.cancelWhy },
+    cancel: cancelView(job),
     error,
     progress: parsed(held?.progress ?? job.progress),
     claims: { result: parsed(job.result), metrics: parsed(job.metrics) },

@@ -14,17 +14,16 @@ import { jobView, runnersView, scalingView } from '../fleet/views.js';
 import type { Assigner } from '../jobs/assigner.js';
 import { jobRequestOf, laneAt, requireSendable, textOf, UNSTORABLE } from '../jobs/job-requests.js';
 import type { JobWatch } from '../jobs/job-watch.js';
-import type { JobsInHand } from '../jobs/jobs-in-hand.js';
+import type { CancelRequest, JobsInHand } from '../jobs/jobs-in-hand.js';
 import { type ForwardingParts, runWhereItIs } from '../jobs/op-forwarding.js';
 import type { OpAsk, OpOutcome } from '../jobs/ops.js';
 import { listDevices, revokeDevice } from '../pairing/devices-api.js';
 import { type InviteParts, invite } from '../pairing/pairing.js';
 import { listSenders, revokeSender } from '../pairing/senders-api.js';
 import type { Senders } from '../senders/senders.js';
-import type { NewFailure } from '../store/failures.js';
 import type { Job } from '../store/rows.js';
 import { type HttpAnswer, HttpError, type HttpRequest, json, textOfPath } from './http-answer.js';
-import { jobDetail, keepAlive, listJobs, previewRouting, reportOf } from './jobs-api.js';
+import { cancellerOf, jobDetail, keepAlive, listJobs, previewRouting, reportOf } from './jobs-api.js';
 
 const LONGEST_WAIT_MS = 60_000;
 
@@ -51,7 +50,7 @@ export async function internalRoute(parts: ApiParts, request: HttpRequest, path:
   if (path === '/jobs/keepalive') return method === 'POST' ? await keepAlive(parts, request) : notAllowed('POST');
   if (job !== undefined) {
     if (method === 'GET') return await read(parts, job, request);
-    return method === 'DELETE' ? await cancel(parts, job) : notAllowed('GET, DELETE');
+    return method === 'DELETE' ? await cancel(parts, job, { by: cancellerOf(request) }) : notAllowed('GET, DELETE');
   }
   if (session !== undefined) return method === 'POST' ? await runOp(parts, session, request) : notAllowed('POST');
   if (device !== undefined) return method === 'DELETE' ? await revokeDevice(parts, device) : notAllowed('DELETE');
@@ -72,7 +71,7 @@ export async function internalRoute(parts: ApiParts, request: HttpRequest, path:
   if (released !== undefined) return method === 'DELETE' ? await release(parts, released) : notAllowed('DELETE');
   const failed = /^\/jobs\/([^/]+)\/fail$/.exec(path)?.[1];
   if (failed !== undefined)
-    return method === 'POST' ? await cancel(parts, failed, reportOf(request)) : notAllowed('POST');
+    return method === 'POST' ? await cancel(parts, failed, { failure: reportOf(request) }) : notAllowed('POST');
   if (path === '/routing') return method === 'POST' ? await previewRouting(parts, request) : notAllowed('POST');
   if (path === '/fleet') return method === 'GET' ? await fleet(parts, request.query) : notAllowed('GET');
   if (path === '/runners') return method === 'GET' ? runners(parts, request.query) : notAllowed('GET');
@@ -160,8 +159,8 @@ export function noSuchJob(): HttpError {
   return new HttpError(404, 'job_not_found', 'there is no such job');
 }
 
-async function cancel({ jobsInHand, runners }: ApiParts, jobId: string, failure?: NewFailure): Promise<HttpAnswer> {
-  const job = known(await jobsInHand.cancel(jobId, 'user', failure === undefined ? 'cancelled' : 'failed', failure));
+async function cancel({ jobsInHand, runners }: ApiParts, jobId: string, request: CancelRequest): Promise<HttpAnswer> {
+  const job = known(await jobsInHand.cancel(jobId, request));
   return json(isTerminal(job.state) ? 200 : 202, jobView(job, runners));
 }
 

@@ -4,14 +4,21 @@
  */
 import { uncheckedRequirements } from '@reelhost/reelbolt-protocol/requirements';
 import type { Context } from '../context.js';
-import { type FailureDetail, type JobPage, type JobSummary, STATE_FILTERS } from '../core/history.js';
+import {
+  CANCELLERS,
+  type Canceller,
+  type FailureDetail,
+  type JobPage,
+  type JobSummary,
+  STATE_FILTERS,
+} from '../core/history.js';
 import { runnerIdOf, type Target } from '../core/routing.js';
 import { taskOf } from '../core/task-ops.js';
 import { JOB_STATES, type JobState } from '../core/transitions.js';
 import { type Waiting, whyWaiting } from '../core/waiting.js';
 import { classOf, storable } from '../fleet/failure-text.js';
 import type { FleetWatch } from '../fleet/fleet-watch.js';
-import { jobView, time } from '../fleet/views.js';
+import { cancelView, jobView, time } from '../fleet/views.js';
 import { demandOf, textOf, textsOf } from '../jobs/job-requests.js';
 import type { Runners } from '../runners/runners.js';
 import type { NewFailure } from '../store/failures.js';
@@ -109,7 +116,7 @@ function summaryOf(job: ListedJob, waiting: Waiting | null): JobSummary {
     createdAt: time(job.createdAt),
     startedAt: time(job.startedAt),
     finishedAt: time(job.finishedAt),
-    cancel: job.cancelReason === null ? null : { reason: job.cancelReason, why: job.cancelWhy },
+    cancel: cancelView(job),
     error: JSON.parse(job.failure ?? 'null'),
     waiting,
   };
@@ -172,6 +179,13 @@ export async function previewRouting(
   const at = (target: Target): Waiting => whyWaiting({ ...lane, target }, maxOutputBytes, candidates);
   const uncheckedRequires = uncheckedRequirements(requires);
   return json(200, { CloudPool: at('CloudPool'), OrgRunner: at('OrgRunner'), uncheckedRequires });
+}
+
+/** Parses the `by` parameter of `DELETE /jobs/{id}`. @throws {HttpError} 400 */
+export function cancellerOf({ query }: HttpRequest): Canceller | undefined {
+  const by = CANCELLERS.find((canceller) => canceller === query.get('by'));
+  if (by === undefined && query.has('by')) throw bad(`by must be one of ${CANCELLERS.join(', ')}`);
+  return by;
 }
 
 /** Parses the body of `POST /jobs/{id}/fail` into the failure to store. @throws {HttpError} 400 */

@@ -62,6 +62,7 @@ const JOB = z.object({
   evictWhenSilent: z.boolean('must be true or false').nullish(),
   priority: z.int('must be an integer; higher runs first').nullish(),
   name: text.nullish(),
+  title: text.nullish(),
 });
 
 /**
@@ -122,6 +123,7 @@ export function jobRequestOf(
     requires: JSON.stringify(requires),
     spec,
     name: given.name ?? null,
+    title: given.title ?? null,
     avoidRunners: lane.needs === undefined ? null : JSON.stringify(lane.needs.avoidRunners),
     abandonAfterSec: given.abandonAfterSec ?? (given.evictWhenSilent === true ? ONLY_FOR_WAITING_WORK : null),
   };

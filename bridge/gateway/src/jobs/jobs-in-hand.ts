@@ -5,6 +5,7 @@
  */
 import { CLOSE_CODES, RawJson } from '@reelhost/reelbolt-protocol';
 import type { JobTokens, TokenClaims } from '../auth/tokens.js';
+import type { Canceller } from '../core/history.js';
 import { isTerminal } from '../core/transitions.js';
 import type { Health } from '../fleet/health.js';
 import type { EndReason, Tally } from '../fleet/tally.js';
@@ -31,6 +32,12 @@ interface JobsInHandParts extends SlowOffersParts {
   readonly health: Health;
 }
 
+export interface CancelRequest {
+  readonly by?: Canceller | undefined;
+  /** Ends the job as Failed. */
+  readonly failure?: NewFailure;
+}
+
 export class JobsInHand {
   /**
    * The open offers, ordered by deadline. They share one timer, because nearly all are answered long before it fires.
@@ -39,7 +46,7 @@ export class JobsInHand {
   readonly #slowOffers: SlowOffers;
 
   constructor(private readonly parts: JobsInHandParts) {
-    this.#slowOffers = new SlowOffers(parts, (jobId, failure) => this.cancel(jobId, 'user', 'failed', failure));
+    this.#slowOffers = new SlowOffers(parts, (jobId, failure) => this.cancel(jobId, { failure }));
   }
 
   /** Signs the token for the offer of a claimed job. */
@@ -138,16 +145,18 @@ export class JobsInHand {
     if (isOverdue(job, availability.leasesOverAt)) this.left(await store.jobs.expire(jobId, clock.now()));
   }
 
-  /** Cancels a job, wherever its runner is connected. With `failure` it ends as Failed. */
-  async cancel(jobId: string, reason: CancelReason, why: string, failure?: NewFailure): Promise<Job | undefined> {
+  /** Cancels a job, wherever its runner is connected. */
+  async cancel(jobId: string, { by, failure }: CancelRequest): Promise<Job | undefined> {
     const { store, clock, limits, tally, watch } = this.parts;
     const now = clock.now();
-    const job = await store.jobs.cancel(jobId, { reason, why, deadline: now + limits.cancelGraceMs }, now, failure);
+    const why = failure === undefined ? 'cancelled' : 'failed';
+    const cause = { reason: 'user', why, by, deadline: now + limits.cancelGraceMs } as const;
+    const job = await store.jobs.cancel(jobId, cause, now, failure);
     if (job === undefined) return undefined;
     if (isTerminal(job.state)) {
       if (job.finishedAt === now) tally.moved(job.state, failureClassOf(job));
       watch.changed(jobId);
-    } else this.tellCancelled(jobId, job.cancelReason ?? reason, job.cancelDeadline);
+    } else this.tellCancelled(jobId, job.cancelReason ?? cause.reason, job.cancelDeadline);
     return job;
   }
 

@@ -39,7 +39,7 @@ export const SENDER_ROUTES: Readonly<Record<string, (call: Call) => Promise<Http
   'GET /jobs': list,
   'POST /jobs/keepalive': ({ parts, request, sender }) => keepAlive(parts, request, sender.id),
   'GET /jobs/{id}': onOwnJob,
-  'DELETE /jobs/{id}': onOwnJob,
+  'DELETE /jobs/{id}': cancel,
   'POST /jobs/{id}/fail': onOwnJob,
   'POST /sessions/{id}/ops': onOwnSession,
   'DELETE /executions/{id}': endExecution,
@@ -91,6 +91,12 @@ async function list({ parts, request, sender }: Call): Promise<HttpAnswer> {
   if (query.get('orgId')) query.set('orgId', ownOrg(query.get('orgId'), sender));
   const page = JSON.parse((await listJobs(parts, query, sender.id)).text) as { jobs: Record<string, unknown>[] };
   return json(200, { ...page, jobs: page.jobs.map((job) => withOwnNames(job, sender)) });
+}
+
+/** Cancels a sender's own job. The holder of a sender's token is never the operator, whatever it says. */
+async function cancel(call: Call): Promise<HttpAnswer> {
+  if (call.request.query.get('by') === 'operator') call.request.query.set('by', 'sender');
+  return await onOwnJob(call);
 }
 
 async function onOwnJob({ parts, request, path, sender, id }: Call): Promise<HttpAnswer> {

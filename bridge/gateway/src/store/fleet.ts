@@ -5,7 +5,7 @@
 import { DAY_MS } from '../core/limits.js';
 import type { Lane } from '../core/routing.js';
 import type { Database } from './database.js';
-import { fromRow, HELD, isHandedBack, type Job, LANE_NEEDS, laneFromRow, withTask } from './rows.js';
+import { fromRow, HELD, isHandedBack, type Job, LANE_NEEDS, LISTED_NAME, laneFromRow, withTask } from './rows.js';
 
 /** Waiting and held jobs of one lane. `oldest` is the creation time of the job that has waited longest. */
 export interface LaneRow extends Lane {
@@ -96,16 +96,16 @@ export class FleetTable {
       // With `seq + 0` no index can serve the sort, so the database finds the few held jobs first instead of reading
       // all jobs in order.
       [
-        `SELECT id, name, sender, job_type, org_id, execution_id, runner_key, state, started_at, cancel_deadline, progress,
+        `SELECT id, ${LISTED_NAME} AS name, sender, job_type, org_id, execution_id, runner_key, state, started_at, cancel_deadline, progress,
            ${LANE_NEEDS}
          FROM runner_jobs WHERE state IN ${HELD} ORDER BY seq + 0 LIMIT ${MOST_HELD}`,
       ],
       [
-        `SELECT id, name, sender, job_type, org_id, execution_id, runner_key, finished_at, state, failure, ${LANE_NEEDS}
+        `SELECT id, ${LISTED_NAME} AS name, sender, job_type, org_id, execution_id, runner_key, finished_at, state, failure, ${LANE_NEEDS}
          FROM runner_jobs WHERE state IN ('Failed', 'Expired') ORDER BY finished_at DESC LIMIT ${MOST_FAILURES}`,
       ],
       [
-        `SELECT id, name, sender, job_type, org_id, execution_id, ${LANE_NEEDS} FROM runner_jobs
+        `SELECT id, ${LISTED_NAME} AS name, sender, job_type, org_id, execution_id, ${LANE_NEEDS} FROM runner_jobs
          WHERE id IN (SELECT value->>'id' FROM ${this.database.dialect.rows(':jobs')})`,
         { jobs: JSON.stringify(jobs.map((id) => ({ id }))) },
       ],

@@ -8,7 +8,7 @@
  */
 import { isTerminal, JOB_STATES, type JobState } from '../core/transitions.js';
 import type { Database } from './database.js';
-import { HELD, type Job, LANE_NEEDS, withTask } from './rows.js';
+import { HELD, type Job, LANE_NEEDS, LISTED_NAME, withTask } from './rows.js';
 
 const EXACT = ['executionId', 'name', 'runnerKey', 'orgId', 'jobType', 'task', 'senderId', 'sender'] as const;
 
@@ -36,13 +36,15 @@ export type ListedJob = Pick<
   | 'finishedAt'
   | 'cancelReason'
   | 'cancelWhy'
+  | 'cancelBy'
   | 'failure'
   | 'senderId'
   | 'sender'
-> & { readonly runnerName: string | null; readonly task: string | null };
+> & { readonly runnerName: string | null; readonly task: string | null; readonly nameForRunners: string | null };
 
-const COLUMNS = `seq, id, name, state, lane, job_type, target, org_id, execution_id, runner_key, max_output_bytes,
-  created_at, started_at, finished_at, cancel_reason, cancel_why, failure, sender_id, sender`;
+const COLUMNS = `seq, id, ${LISTED_NAME} AS name, name AS name_for_runners, state, lane, job_type, target, org_id,
+  execution_id, runner_key, max_output_bytes, created_at, started_at, finished_at, cancel_reason, cancel_why, cancel_by,
+  failure, sender_id, sender`;
 /**
  * The filters that have an index, the most selective first. The first one that is set chooses the index. `senderId`
  * must precede every filter that can match several senders' jobs, because a page's cursor is the `seq` of a row that
@@ -51,7 +53,7 @@ const COLUMNS = `seq, id, name, state, lane, job_type, target, org_id, execution
 const INDEXED = [
   ['executionId', 'execution_id'],
   ['senderId', 'sender_id'],
-  ['name', 'name'],
+  ['name', LISTED_NAME],
   ['runnerKey', 'runner_key'],
 ] as const;
 /** Rows that one page examines for a filter without an index. */
@@ -124,6 +126,7 @@ function matches(job: ListedJob, filter: JobFilter): boolean {
   const { code, message } = JSON.parse(job.failure ?? '{}') as { code?: string; message?: string };
   const texts = [
     job.name,
+    job.nameForRunners,
     job.id,
     job.executionId,
     job.jobType,

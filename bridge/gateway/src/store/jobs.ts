@@ -2,6 +2,7 @@
  * Creates, reads, settles and cancels jobs in the database. A runner's message changes a held job only if `GUARD`
  * matches, so an empty result means that the runner no longer holds the job.
  */
+import type { Canceller } from '../core/history.js';
 import type { Lane } from '../core/routing.js';
 import type { JobEvent } from '../core/transitions.js';
 import type { Database, Row, Statement, Value } from './database.js';
@@ -40,10 +41,10 @@ const ENDING = ', failure = coalesce(failure, :failure), result = :result, metri
 /** The SQL statements that run for every job are constants, so that their text is built only once. */
 const CREATE = `INSERT INTO runner_jobs (id, idempotency_key, lane, execution_id, step_id, iteration, purpose, job_type, target,
     org_id, priority, timeout_sec, idle_timeout_sec, max_output_bytes, is_one_shot, max_attempts, created_at, requires,
-    spec, name, avoid_runners, abandon_after_sec, sender_id, sender, state, attempt, lease_epoch)
+    spec, name, title, avoid_runners, abandon_after_sec, sender_id, sender, state, attempt, lease_epoch)
   VALUES (:id, :idempotencyKey, :lane, :executionId, :stepId, :iteration, :purpose, :jobType, :target,
     :orgId, :priority, :timeoutSec, :idleTimeoutSec, :maxOutputBytes, :isOneShot, :maxAttempts, :createdAt, :requires,
-    :spec, :name, :avoidRunners, :abandonAfterSec, :senderId, :sender, 'Queued', 0, 0)
+    :spec, :name, :title, :avoidRunners, :abandonAfterSec, :senderId, :sender, 'Queued', 0, 0)
   ON CONFLICT (idempotency_key) DO NOTHING RETURNING seq`;
 const READ_DETAILED = `SELECT runner_jobs.*, (SELECT count(*) FROM job_failures WHERE job_id = :id) AS failure_count,
     (SELECT name FROM runner_devices WHERE device_id = substr(runner_key, 8) AND runner_key LIKE 'device:%') AS runner_name
@@ -92,6 +93,7 @@ function created(job: NewJob, seq: number): Job {
     requires: job.requires,
     spec: job.spec,
     name: job.name ?? null,
+    title: job.title ?? null,
     avoidRunners: job.avoidRunners ?? null,
     abandonAfterSec: job.abandonAfterSec ?? null,
     senderId: job.senderId ?? null,
@@ -110,6 +112,7 @@ function created(job: NewJob, seq: number): Job {
     finishedAt: null,
     cancelReason: null,
     cancelWhy: null,
+    cancelBy: null,
     cancelDeadline: null,
     completeDueAt: null,
     failure: null,
@@ -124,6 +127,7 @@ function created(job: NewJob, seq: number): Job {
 interface CancelCause {
   readonly reason: CancelReason;
   readonly why: string;
+  readonly by?: Canceller | undefined;
   readonly deadline: number;
 }
 
@@ -135,8 +139,16 @@ export class JobTable {
 
   /** Creates a job, or finds the one with the same key (specification: Idempotency, jobs). */
   async create(job: NewJob): Promise<{ job: Job; created: boolean }> {
-    const { name = null, avoidRunners = null, abandonAfterSec = null, senderId = null, sender = null } = job;
-    const [rows] = await this.database.run([CREATE, { ...job, name, avoidRunners, abandonAfterSec, senderId, sender }]);
+    const {
+      name = null,
+      title = null,
+      avoidRunners = null,
+      abandonAfterSec = null,
+      senderId = null,
+      sender = null,
+    } = job;
+    const values = { ...job, name, title, avoidRunners, abandonAfterSec, senderId, sender };
+    const [rows] = await this.database.run([CREATE, values]);
     if (rows?.[0] !== undefined) return { job: created(job, Number(rows[0]['seq'])), created: true };
     const key = job.idempotencyKey;
     const [known] = await this.database.run(['SELECT * FROM runner_jobs WHERE idempotency_key = :key', { key }]);
@@ -370,8 +382,8 @@ export class JobTable {
 
   /** Returns the statements that cancel the selected jobs: the first for queued jobs, the others for held ones. */
   #cancelling(where: string, cause: CancelCause, values: Readonly<Record<string, Value>>): Statement[] {
-    const set = 'cancel_reason = :reason, cancel_why = :why, cancel_deadline = :deadline';
-    const all = { ...values, ...cause };
+    const set = 'cancel_reason = :reason, cancel_why = :why, cancel_by = :by, cancel_deadline = :deadline';
+    const all = { ...values, ...cause, by: cause.by ?? null };
     return [
       [moveText('cancelledWhileQueued', where, `, ${set}`), all],
       [`UPDATE runner_jobs SET ${set} WHERE state IN ${HELD} AND cancel_deadline IS NULL AND ${where}`, all],

@@ -106,6 +106,16 @@ const MIGRATIONS: readonly ((dialect: Dialect) => readonly string[])[] = [
     `CREATE INDEX history_waiting_by_sender_id ON runner_jobs (sender_id, (-seq))
        WHERE state = 'Queued' AND sender_id IS NOT NULL`,
   ],
+  () => [
+    'ALTER TABLE runner_jobs ADD COLUMN cancel_by TEXT',
+    'ALTER TABLE runner_jobs ADD COLUMN title TEXT',
+    'DROP INDEX history_by_name',
+    'DROP INDEX history_waiting_by_name',
+    `CREATE INDEX history_by_name ON runner_jobs ((coalesce(title, name)), state, (-seq))
+       WHERE finished_at IS NOT NULL AND coalesce(title, name) IS NOT NULL`,
+    `CREATE INDEX history_waiting_by_name ON runner_jobs ((coalesce(title, name)), (-seq))
+       WHERE state = 'Queued' AND coalesce(title, name) IS NOT NULL`,
+  ],
 ];
 
 /** Runs the missing migrations. @throws {Error} if a newer gateway has migrated the database */

@@ -1,4 +1,5 @@
 /** Defines the row types, and the SQL fragments that several statements share. */
+import type { Canceller } from '../core/history.js';
 import type { Lane, Target } from '../core/routing.js';
 import { taskOf } from '../core/task-ops.js';
 import { isTerminal, type JobEvent, type JobState, moveOf } from '../core/transitions.js';
@@ -31,6 +32,8 @@ export interface NewJob {
   readonly requires: string;
   readonly spec: string;
   readonly name?: string | null;
+  /** Replaces `name` in the gateway's lists. A runner never receives it. */
+  readonly title?: string | null;
   /** The ids of the runners that must not get the job, as JSON text. */
   readonly avoidRunners?: string | null;
   /** The job is cancelled after this long without a keepalive. See also {@link ONLY_FOR_WAITING_WORK}. */
@@ -61,6 +64,7 @@ export interface Job extends NewJob {
   readonly finishedAt: number | null;
   readonly cancelReason: CancelReason | null;
   readonly cancelWhy: string | null;
+  readonly cancelBy: Canceller | null;
   readonly cancelDeadline: number | null;
   readonly completeDueAt: number | null;
   readonly failure: string | null;
@@ -132,6 +136,9 @@ export const LANE_NEEDS = '(SELECT needs FROM lanes WHERE lanes.id = lane) AS ne
 export function withTask<T>({ needs, ...row }: Row): T {
   return fromRow({ ...row, task: typeof needs === 'string' ? taskOf({ needs: JSON.parse(needs) }) : null });
 }
+
+/** The SQL for the name under which the gateway lists a job. */
+export const LISTED_NAME = 'coalesce(title, name)';
 
 /** The SQL list of the states in which a job is assigned to a runner. */
 export const HELD = "('Assigned', 'Running')";

@@ -31,6 +31,8 @@ export interface GatewayJob extends Readonly<Record<string, unknown>> {
   readonly cancel: {
     /** `cancelled`, `failed`, `abandoned`, `execution_ended`, `session_timeout`, `idle_timeout` or `sender_revoked`. */
     readonly why: string;
+    /** `operator`, `sender` or `timeout`. Absent if the caller did not say who cancels. */
+    readonly by?: string;
   } | null;
   readonly error: Problem | null;
   /** Why the job is still queued. Null if it is not. */
@@ -93,6 +95,7 @@ function stateOf({ state, cancel, finishedAt, error }: GatewayJob): string {
 }
 
 function reasonOf({ error, waiting, cancel }: GatewayJob): string {
+  if (cancel?.by !== undefined) return cancel.by === 'timeout' ? 'for a timeout' : `by the ${cancel.by}`;
   if (error !== null) return error.code === HANDED_BACK ? error.message : problemText(error);
   return waiting?.message ?? (cancel?.why === 'cancelled' ? '' : (cancel?.why ?? ''));
 }

@@ -115,7 +115,8 @@ async function cancellable(query: Query, options: GatewayJobsOptions): Promise<G
 async function cancel(jobs: readonly GatewayJob[], options: GatewayJobsOptions): Promise<void> {
   const cancelled: string[] = [];
   for (const { id, finishedAt } of jobs) {
-    const after = finishedAt === null ? await askGateway<GatewayJob>(options, 'DELETE', `/jobs/${id}`) : undefined;
+    const path = `/jobs/${id}?by=operator`;
+    const after = finishedAt === null ? await askGateway<GatewayJob>(options, 'DELETE', path) : undefined;
     if (after?.cancel == null) printNotice(`${id} has already finished`);
     else cancelled.push(id);
   }

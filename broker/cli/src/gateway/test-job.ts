@@ -52,7 +52,8 @@ export async function testJob(options: GatewayLocation & { org?: string; json?: 
     ...(await routeOf(options)),
   });
   // Ignore a failure to cancel, because the gateway ends the job by itself after `ABANDON_AFTER_SEC`.
-  const cancel = (): Promise<unknown> => askGateway(options, 'DELETE', `/jobs/${id}`).catch(() => undefined);
+  const cancel = (): Promise<unknown> =>
+    askGateway(options, 'DELETE', `/jobs/${id}?by=operator`).catch(() => undefined);
   const encoded = encode(id, options);
   // On Ctrl-C, cancel the job. The gateway then answers the request that `encode` is waiting for.
   const interrupt = interruptSignal({ until: encoded, abortsAtShutdown: true });
