@@ -1,4 +1,5 @@
 /** Computes the wait before the next dial, if no close code prescribes one. */
+import { backoffMs } from '@reelhost/daemon/backoff';
 
 const FIRST_MS = 1_000;
 const CAP_MS = 60_000;
@@ -9,9 +10,8 @@ const CAP_MS = 60_000;
 const URGENT_CAP_MS = 5_000;
 
 /** Exponential back-off with full jitter. The jitter is applied after the cap, so that capped waits still vary. */
-export function backoffMs(attempt: number, random: number, isUrgent: boolean): number {
-  const cap = isUrgent ? URGENT_CAP_MS : CAP_MS;
-  return Math.round(random * Math.min(cap, FIRST_MS * 2 ** Math.min(attempt, 20)));
+export function redialMs(attempt: number, random: number, isUrgent: boolean): number {
+  return Math.round(random * backoffMs({ firstMs: FIRST_MS, maxMs: isUrgent ? URGENT_CAP_MS : CAP_MS }, attempt));
 }
 
 export function between(range: readonly [number, number], random: number): number {

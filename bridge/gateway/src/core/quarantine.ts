@@ -5,6 +5,7 @@
  *
  * The strikes of an offered task are counted separately, and their quarantine applies only to that task.
  */
+import { backoffMs } from '@reelhost/daemon/backoff';
 import type { GatewayLimits } from './limits.js';
 
 export interface Strike {
@@ -46,7 +47,8 @@ type Rules = Pick<GatewayLimits, 'quarantineAfter' | 'quarantineMs' | 'longestQu
 export function quarantineOf(strikes: readonly Strike[], rules: Rules): Quarantine | undefined {
   const works = new Set<string>();
   let quarantine: Quarantine | undefined;
-  let nextMs = rules.quarantineMs;
+  const backoff = { firstMs: rules.quarantineMs, maxMs: rules.longestQuarantineMs };
+  let rounds = 0;
   let until = 0;
   let crashedAt = Number.NEGATIVE_INFINITY;
   for (const { workId, failedAt, code, message, isExcused, startedAt } of strikes) {
@@ -58,8 +60,8 @@ export function quarantineOf(strikes: readonly Strike[], rules: Rules): Quaranti
     // Extend the quarantine only for a failure after its end time. An earlier failure comes from a job that was already
     // running when the quarantine began.
     if (failedAt >= until) {
-      until = failedAt + Math.min(nextMs, rules.longestQuarantineMs);
-      nextMs *= 2;
+      until = failedAt + backoffMs(backoff, rounds);
+      rounds += 1;
     }
     quarantine = { since: quarantine?.since ?? failedAt, until, failures: works.size, code, message };
   }

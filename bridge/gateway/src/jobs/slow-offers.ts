@@ -3,6 +3,7 @@
  * carry other jobs. The job fails once every matching connected runner has proved too slow. The job's lane lists those
  * runners, so that all replicas know them.
  */
+import { backoffMs } from '@reelhost/daemon/backoff';
 import { cannotCross, slowLineText } from '@reelhost/reelbolt-protocol/internal';
 import type { Context } from '../context.js';
 import type { RunnerIdentity } from '../core/routing.js';
@@ -16,11 +17,8 @@ import { laneWithSlow } from './lanes.js';
 
 /** How long the gateway remembers the failed transfers of a job's spec to a runner. */
 const KEEP_LOST_OFFERS_MS = 24 * 3_600_000;
-/**
- * How long a job is first withheld from a runner to which its spec has repeatedly failed to transfer. The backoff
- * doubles each time, until the runner counts as slow.
- */
-const FIRST_PAUSE_MS = 60_000;
+/** How long a job is withheld from a runner to which its spec has repeatedly failed to transfer. */
+const PAUSE = { firstMs: 60_000, maxMs: 480_000 };
 const SLOW_AFTER_ROUNDS = 4;
 
 interface Tries {
@@ -60,7 +58,7 @@ export class SlowOffers {
     if (!cannotCross(tries.lostMs, limits.leaseMs)) return;
     tries.lostMs = 0;
     tries.rounds += 1;
-    const pauseMs = FIRST_PAUSE_MS * 2 ** (Math.min(tries.rounds, SLOW_AFTER_ROUNDS) - 1);
+    const pauseMs = backoffMs(PAUSE, tries.rounds - 1);
     const until = clock.now() + pauseMs;
     clock.at(until, runners.spare(runnerKey, jobId, until));
     log('warn', 'offer.too_slow', { jobId, runnerId, pauseMs });

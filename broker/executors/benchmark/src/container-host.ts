@@ -3,11 +3,13 @@
  * removes the containers of dead executors, runs a trial container, and only then reports the host as ready. These
  * steps are repeated when a job fails because of the engine.
  */
+
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { FoundEngine } from '@reelhost/containers/find';
 import { generation, isFromEarlierBoot, isUseless, LABEL } from '@reelhost/containers/labels';
 import { Removals } from '@reelhost/containers/removals';
+import { backoffMs } from '@reelhost/daemon/backoff';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { createProgramGuard, type ProgramGuard } from '@reelhost/sdk/program-guard';
 import { builtFile } from '@reelhost/session-ops/built-file';
@@ -59,7 +61,7 @@ export class HostWatch {
     const { signal } = this;
     while (!signal.aborted) {
       await this.#checkInTurn(false);
-      const waitMs = Math.min(POLL_MS * 2 ** Math.max(0, this.#failedTrials - 1), TRIAL_AGAIN_MS);
+      const waitMs = backoffMs({ firstMs: POLL_MS, maxMs: TRIAL_AGAIN_MS }, this.#failedTrials - 1);
       await sleep(waitMs, undefined, { signal }).catch(() => undefined);
     }
     await this.#checking;

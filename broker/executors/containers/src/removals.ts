@@ -2,12 +2,13 @@
  * Removes containers and volumes in the background, and retries until they are gone, so that callers need not wait for
  * a hung engine. Whatever remains when this process ends is found later by its labels.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
+import { backoffMs } from '@reelhost/daemon/backoff';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { type Engine, statusOf } from './engine/engine.js';
 
-const FIRST_PAUSE_MS = 250;
-const LONGEST_PAUSE_MS = 10_000;
+const RETRY = { firstMs: 250, maxMs: 10_000 };
 /** How long `close` waits for pending removals. */
 const CLOSE_MS = 2_000;
 
@@ -49,14 +50,14 @@ export class Removals {
 
   async #remove(id: string, remove: (abortSignal: AbortSignal) => Promise<unknown>): Promise<void> {
     const { signal } = this.#closed;
-    for (let pause = FIRST_PAUSE_MS; !signal.aborted; pause = Math.min(2 * pause, LONGEST_PAUSE_MS)) {
+    for (let retries = 0; !signal.aborted; retries += 1) {
       try {
         await this.engine.once(remove, { signal });
         return;
       } catch (error) {
         if (statusOf(error) === 404 || signal.aborted) return;
         this.log.debug({ event: 'box.not_removed', id, reason: (error as Error).message });
-        await sleep(pause, undefined, { signal }).catch(() => undefined);
+        await sleep(backoffMs(RETRY, retries), undefined, { signal }).catch(() => undefined);
       }
     }
   }

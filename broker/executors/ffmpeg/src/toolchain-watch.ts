@@ -5,8 +5,10 @@
  * or its sandbox cannot start, the watch reports a fault of the host, and retries `openToolchain` until it works. A
  * sandbox that is weaker than the previous one is never accepted.
  */
+
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { backoffMs } from '@reelhost/daemon/backoff';
 import { type ExecutorFault, sandboxStrength } from '@reelhost/daemon/contracts/executor-fault';
 import { removeTree } from '@reelhost/daemon/fs/folder-tree';
 import { claimPrivateFolder, hasSpace } from '@reelhost/daemon/fs/temporary-folder';
@@ -31,9 +33,8 @@ import {
 const FIRST_CHECK_MS = 30_000;
 /** The interval between checks of a working toolchain, so that an idle host notices a fault too. */
 const CHECK_MS = 15 * 60_000;
-/** The first delay between attempts to recover from a fault. It doubles up to MAX_RETRY_MS. */
-const FIRST_RETRY_MS = 1_000;
-const MAX_RETRY_MS = 30_000;
+/** The backoff between attempts to recover from a fault. */
+const RETRY = { firstMs: 1_000, maxMs: 30_000 };
 
 export interface ToolchainListener {
   /**
@@ -97,7 +98,7 @@ export class ToolchainWatch {
     const isNew = this.#fault === undefined;
     this.#fault = fault;
     this.listener.faulted(fault, isNew);
-    if (isNew) this.#checkIn(FIRST_RETRY_MS);
+    if (isNew) this.#checkIn(RETRY.firstMs);
   }
 
   async close(): Promise<void> {
@@ -107,14 +108,16 @@ export class ToolchainWatch {
     if (this.#ownsScratch()) await removeTree(this.#scratch);
   }
 
-  #checkIn(delayMs: number): void {
+  #checkIn(delayMs: number, retries = 0): void {
     clearTimeout(this.#timer);
     if (this.#isClosed) return;
     const timer = setTimeout(async () => {
       const isSkipped = (await this.listener.isHostTaken()) || this.#isClosed;
       const fault = isSkipped ? this.#fault : await this.check();
       // Schedule the next check, unless a new fault has already set another timer.
-      if (this.#timer === timer) this.#checkIn(fault === undefined ? CHECK_MS : Math.min(MAX_RETRY_MS, delayMs * 2));
+      if (this.#timer !== timer) return;
+      if (fault === undefined) this.#checkIn(CHECK_MS);
+      else this.#checkIn(backoffMs(RETRY, retries + 1), retries + 1);
     }, delayMs);
     this.#timer = timer;
   }

@@ -3,16 +3,17 @@
  * `reelhost up` it connects even if the executor's setup (`open`) fails, and reports the reason until the setup
  * succeeds.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
+import { backoffMs } from '@reelhost/daemon/backoff';
 import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/contracts/executor-fault';
 import { RETRY_FAULTS_VARIABLE, type RetriedFault } from '@reelhost/daemon/contracts/fault-retry';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
 import type { Executor } from '@reelhost/sdk';
 
-/** The first delay between two attempts at the executor's setup (`open`). It doubles up to MAX_RETRY_MS. */
-const FIRST_RETRY_MS = 1_000;
-const MAX_RETRY_MS = 30_000;
+/** The backoff between attempts at the executor's setup (`open`). */
+const RETRY = { firstMs: 1_000, maxMs: 30_000 };
 
 interface Connection {
   /** False if the executor ended before it had registered. */
@@ -57,7 +58,7 @@ export class ExecutorLink {
    * @throws the first error of `open`, without a retry, unless `up` started this process
    */
   async untilOpen(open: () => Promise<void>, faultOf: (error: Error) => ExecutorFault): Promise<boolean> {
-    for (let delayMs = FIRST_RETRY_MS; ; delayMs = Math.min(MAX_RETRY_MS, delayMs * 2)) {
+    for (let retries = 0; ; retries += 1) {
       const pause = new AbortController();
       const ignoreRequests = this.#onRetryRequest(() => pause.abort());
       const triedAt = Date.now();
@@ -70,7 +71,7 @@ export class ExecutorLink {
         if (fault.code !== this.#fault?.code)
           this.#log.error({ event: 'executor.unusable', code: (error as Error).name, reason: fault.message });
         this.setFault(fault, triedAt, true);
-        const paused = sleep(delayMs, undefined, { signal: pause.signal }).catch(() => undefined);
+        const paused = sleep(backoffMs(RETRY, retries), undefined, { signal: pause.signal }).catch(() => undefined);
         const hasEnded = await Promise.race([this.#connect().ended.then(() => true), paused]);
         if (hasEnded) return false;
       } finally {

@@ -5,6 +5,7 @@
  * The job's task name may simply be mistyped, so this start uses only resources that no other work wants. Other work
  * can evict the executor once it has started.
  */
+import { backoffMs } from '@reelhost/daemon/backoff';
 import { processNeeds } from '../model/resident.js';
 import { blockingResidents, evictFor } from '../sharing/eviction.js';
 import { budgetAt } from '../sharing/hold-positions.js';
@@ -25,8 +26,8 @@ export function discoverLateTasks(core: Core): void {
     resident.needsDiscoverySince ??= core.now.mono;
     // Double the delay after each try. Other jobs may keep evicting this executor before it has registered all its
     // tasks, and each try makes them wait for their own executor to start again.
-    if (!isOver(core, resident, resident.needsDiscoverySince + LATE_TASK_MS * 2 ** resident.searches - core.now.mono))
-      continue;
+    const delayMs = backoffMs({ firstMs: LATE_TASK_MS, maxMs: Number.POSITIVE_INFINITY }, resident.searches);
+    if (!isOver(core, resident, resident.needsDiscoverySince + delayMs - core.now.mono)) continue;
     if (blockingResidents(core, { needs }).length > 0) evictFor(core, { needs });
     else {
       resident.searches++;

@@ -7,6 +7,7 @@
  * and the step keeps its time to save.
  */
 
+import { backoffMs } from '@reelhost/daemon/backoff';
 import type { Hello } from '@reelhost/protocol';
 import { executionOf, stopExecution } from '../jobs/executions.js';
 import { findJob } from '../lookup.js';
@@ -21,8 +22,7 @@ import { noteMissingStep } from '../steps/unfinished-steps.js';
 import { abortSteps, stepInterruption } from './settlement.js';
 
 /** The first poll comes quickly, because a dying process closes its socket only a moment before it is gone. */
-const FIRST_POLL_MS = 2;
-const MAX_POLL_MS = 100;
+const POLL = { firstMs: 2, maxMs: 100 };
 
 const keyOf = ({ pid, mark }: HostProcess): string => `${pid}:${mark}`;
 
@@ -74,11 +74,11 @@ export function isAttemptEnding(core: Core, id: string): boolean {
   return isDead(core, execution.pid, execution.terms.mark) || core.world.hasEndingMarker(id);
 }
 
-function poll(core: Core, owner: StepOwner, delayMs = FIRST_POLL_MS): void {
+function poll(core: Core, owner: StepOwner, polls = 0): void {
   owner.timer?.cancel();
   const steps = [...owner.stepIds].flatMap((id) => knownJob(core, id) ?? []).filter((job) => mayRun(core, job));
   if (steps.length > 0 && core.world.processes.isRunning(owner.process)) {
-    owner.timer = after(core, delayMs, () => poll(core, owner, Math.min(2 * delayMs, MAX_POLL_MS)));
+    owner.timer = after(core, backoffMs(POLL, polls), () => poll(core, owner, polls + 1));
     return;
   }
   core.stepOwners.delete(keyOf(owner.process));

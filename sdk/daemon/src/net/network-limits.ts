@@ -3,6 +3,7 @@
  * the CLI all take these limits from here. The limits are set on each connection, because a library must not change its
  * process's defaults.
  */
+import { backoffMs } from '../backoff.js';
 
 /**
  * Sets, for every outgoing connection, how long Node tries one address of a host name before it moves to the next.
@@ -21,8 +22,7 @@ export const OUTAGE_MS = 60_000;
 /** An upload is restarted if its socket accepts no data for this long. */
 export const STALL_MS = 60_000;
 
-const FIRST_PAUSE_MS = 250;
-const MAX_PAUSE_MS = 4_000;
+const OUTAGE_RETRY = { firstMs: 250, maxMs: 4_000 };
 /**
  * The maximum that one failed try counts towards {@link OUTAGE_MS}, because a long try may have transferred data for
  * most of its time.
@@ -80,7 +80,7 @@ export class OutageBudget {
   pauseAfter(tryMs: number, minPauseMs = 0): number | undefined {
     this.#spentMs += Math.max(0, Math.min(tryMs, MAX_COUNTED_TRY_MS));
     if (this.#spentMs >= OUTAGE_MS) return undefined;
-    const pauseMs = Math.max(minPauseMs, Math.min(MAX_PAUSE_MS, FIRST_PAUSE_MS * 2 ** this.#failures));
+    const pauseMs = Math.max(minPauseMs, backoffMs(OUTAGE_RETRY, this.#failures));
     this.#failures += 1;
     this.#spentMs += pauseMs;
     return pauseMs;

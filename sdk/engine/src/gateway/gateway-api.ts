@@ -4,6 +4,7 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
+import { backoffMs } from '@reelhost/daemon/backoff';
 import { explainStoreAnswer } from '@reelhost/media';
 import { Cancelled, GatewayAway, NotDeployed, Refused } from '../errors.js';
 import { send } from '../net/trust.js';
@@ -43,9 +44,7 @@ export interface Contact {
 /** The key of a {@link Contact} in the options of an engine. */
 export const CONTACT: unique symbol = Symbol('contact');
 
-/** The first pause between two tries. Each further pause is twice as long, up to {@link LAST_PAUSE_MS}. */
-const FIRST_PAUSE_MS = 200;
-const LAST_PAUSE_MS = 5_000;
+const RETRY = { firstMs: 200, maxMs: 5_000 };
 /** How long to retry a gateway that has never answered, which suggests a wrong address rather than a restart. */
 const FIRST_ANSWER_WITHIN_MS = 30_000;
 /** A silence this long is reported to the `Contact`, because a request to a hung gateway takes minutes to fail. */
@@ -122,7 +121,7 @@ export class GatewayApi {
       const rest =
         (this.#hasAnswered || this.#isConfirmed ? retryOptions.until : Math.min(retryOptions.until, soon)) - Date.now();
       if (rest <= 0) throw new GatewayAway(`the gateway at ${this.#base} is unavailable: ${last}`);
-      await sleep(Math.min(FIRST_PAUSE_MS * 2 ** tries, LAST_PAUSE_MS, rest), retryOptions.signal);
+      await sleep(Math.min(backoffMs(RETRY, tries), rest), retryOptions.signal);
     }
   }
 

@@ -1,13 +1,13 @@
 /** Waits in the gateway's queue until a runner has taken the job. */
 
+import { backoffMs } from '@reelhost/daemon/backoff';
 import { NoRunner, Refused } from '../errors.js';
 import { type RetryOptions, sleep } from '../gateway/gateway-api.js';
 import { isOver, type JobOrder, type OpenJob, readJob, whyOver } from '../gateway/job.js';
 import { findRoute, type Route } from '../gateway/routing.js';
 import type { SessionContext } from './context.js';
 
-const FIRST_POLL_MS = 100;
-const LAST_POLL_MS = 1_000;
+const POLL = { firstMs: 100, maxMs: 1_000 };
 /** How long a job waits before the client first asks the gateway why it has not started, and reports the wait. */
 const FIRST_ROUTE_MS = 700;
 const ROUTE_EVERY_MS = 10_000;
@@ -83,7 +83,7 @@ export class QueueWait {
       // the request until the job has ended.
       const canWait = 'waiting' in job && state !== 'Running';
       waitSec = canWait ? Math.max(1, Math.ceil((Math.min(routeAt, this.retryOptions.until) - Date.now()) / 1_000)) : 0;
-      if (!canWait) await sleep(Math.min(FIRST_POLL_MS * 2 ** polls, LAST_POLL_MS), signal);
+      if (!canWait) await sleep(backoffMs(POLL, polls), signal);
     }
   }
 

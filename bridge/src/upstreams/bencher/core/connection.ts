@@ -1,6 +1,8 @@
 /** Dials, notices a dead connection, and backs off within the server's rate limit. */
+
 import { type RunnerMessage, writeRunnerMessage } from '@reelhost/bencher-protocol';
-import { backoffMs, between } from '../../../core/back-off.js';
+import { backoffMs } from '@reelhost/daemon/backoff';
+import { between, redialMs } from '../../../core/back-off.js';
 import { dropped } from './outbox.js';
 import { isInPoll, log, openLink, type Problem, type StepContext } from './state.js';
 
@@ -15,7 +17,7 @@ const SILENCE_MS = 30_000;
 const REPLY_MS = 90_000;
 /** Limits how often the runner connects. Bencher Cloud allows 16 times a minute, 256 an hour and 4,096 a day. */
 const BUDGET = { burst: 10, everyMs: 22_000 };
-const REFUSED_MS = { first: 5_000, last: 300_000 };
+const REFUSED = { firstMs: 5_000, maxMs: 300_000 };
 const UPDATE_MS = 300_000;
 
 export const REFUSAL =
@@ -69,7 +71,7 @@ export function closed(context: StepContext, code: number, reason: string): void
   const { state } = context;
   if (state.link.phase === 'closing') return disconnect(context, null, 0);
   if (state.link.phase === 'proving' && code !== 1001) {
-    const waitMs = Math.min(REFUSED_MS.first * 2 ** state.refusals, REFUSED_MS.last);
+    const waitMs = backoffMs(REFUSED, state.refusals);
     state.refusals += 1;
     return disconnect(context, { state: 'refused', reason: REFUSAL }, between([waitMs / 2, waitMs], context.random));
   }
@@ -78,7 +80,7 @@ export function closed(context: StepContext, code: number, reason: string): void
 
 export function lost(context: StepContext, reason: string, atLeastMs = 0): void {
   const { state, random } = context;
-  const waitMs = backoffMs(state.failures, random, state.outbox.size > 0 || state.job !== null);
+  const waitMs = redialMs(state.failures, random, state.outbox.size > 0 || state.job !== null);
   state.failures += 1;
   disconnect(context, { state: 'reconnecting', reason }, Math.max(waitMs, atLeastMs));
 }

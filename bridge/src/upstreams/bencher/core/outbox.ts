@@ -6,7 +6,9 @@
  * Bencher 0.6.12, it rejects a `canceled` for a job that has ended. So the runner counts each message's dropped
  * connections to decide what to send next, and when.
  */
+
 import { messageBytes, type Terminal } from '@reelhost/bencher-protocol';
+import { backoffMs } from '@reelhost/daemon/backoff';
 import { failed, shortened } from './results.js';
 import { type Delivery, deliveryOf, log, type OpenLink, record, type State, type StepContext } from './state.js';
 
@@ -31,7 +33,7 @@ const RESEND_MS = [0, 2_000, 4_000, 8_000, 15_000, 30_000, 30_000, 30_000];
  * The first and the longest wait between resends once `RESEND_MS` is used up. The wait doubles each time. From then on,
  * the unacknowledged message no longer keeps the runner from polling for new jobs.
  */
-const PARKED_MS = { first: 300_000, last: 86_400_000 };
+const PARKED = { firstMs: 300_000, maxMs: 86_400_000 };
 /** After this many dropped connections, the cause is probably the message and not the network. */
 const SUSPECT_DROPS = 3;
 /**
@@ -108,7 +110,7 @@ export function explanationAcknowledged(context: StepContext, { server }: OpenLi
   }
   delivery.isExplained = true;
   // The result is now resent at once. A server before 0.6.13 rejects it while the job is `claimed`, but accepts it
-  // after the job has failed. Raise `drops` so that another rejection starts the long waits of `PARKED_MS`.
+  // after the job has failed. Raise `drops` so that another rejection starts the long waits of `PARKED`.
   delivery.drops = Math.max(delivery.drops, RESEND_MS.length);
 }
 
@@ -137,7 +139,7 @@ export function dropped(context: StepContext, delivery: Delivery, afterMs: numbe
 }
 
 function resendMs(drops: number): number {
-  return RESEND_MS[drops] ?? Math.min(PARKED_MS.first * 2 ** (drops - RESEND_MS.length), PARKED_MS.last);
+  return RESEND_MS[drops] ?? backoffMs(PARKED, drops - RESEND_MS.length);
 }
 
 function remove(context: StepContext, job: string): void {

@@ -3,17 +3,19 @@
  * the server ends every connection. No job waits for the answer, and without one the runner does only what is safe with
  * every version.
  */
+
 import { readServerVersion, VERSION_PATH } from '@reelhost/bencher-protocol';
+import { backoffMs } from '@reelhost/daemon/backoff';
 import type { HttpReply } from '../../../core/link.js';
 import { log, type OpenLink, type StepContext } from './state.js';
 
 /** The first and the longest wait before the server is asked for its version again. The wait doubles each time. */
-const RETRY_MS = { first: 30_000, last: 3_600_000 };
+const RETRY = { firstMs: 30_000, maxMs: 3_600_000 };
 
 export function requestVersionWhenDue({ state, now, effects }: StepContext, link: OpenLink): void {
   const { lookup } = link;
   if (link.server !== null || now < lookup.dueAt) return;
-  lookup.dueAt = now + Math.min(RETRY_MS.first * 2 ** lookup.requests, RETRY_MS.last);
+  lookup.dueAt = now + backoffMs(RETRY, lookup.requests);
   lookup.requests += 1;
   effects.push({ kind: 'httpGet', generation: state.generation, path: VERSION_PATH });
 }

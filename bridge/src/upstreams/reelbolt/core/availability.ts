@@ -3,6 +3,7 @@
  * device that lists the job type and has not sent `drain`, and fails the workflow step if no device accepts the job. So
  * a host that cannot work sends `drain`. Only a new connection undoes a `drain` or changes the capabilities.
  */
+import { backoffMs } from '@reelhost/daemon/backoff';
 import { absentTaskOps, isRestarting } from './absent-tasks.js';
 import { MAX_BLOCKED_OPS, sameCapabilities } from './capabilities.js';
 import { closeGracefully } from './connection.js';
@@ -33,8 +34,7 @@ const GRACE_MS: Readonly<Record<Blocker, number>> = {
  * recurrence. A pause never counts as flapping.
  */
 const FLAPPING_MS = 60_000;
-const FIRST_STABILIZATION_MS = 2_000;
-const MAX_STABILIZATION_MS = 30_000;
+const STABILIZATION = { firstMs: 2_000, maxMs: 30_000 };
 /**
  * How long a change of capabilities must last before the bridge reconnects to declare it. The delay is longer for a
  * lost capability, because its executor may only be restarting.
@@ -69,10 +69,7 @@ export function announceDrain(context: StepContext): void {
   } else if (blocker !== null && now >= availability.since + GRACE_MS[blocker]) {
     const { last } = availability;
     const isFlapping = blocker !== 'paused_by_user' && last?.blocker === blocker && now < last.overAt + FLAPPING_MS;
-    const stabilizationMs = isFlapping
-      ? Math.min(MAX_STABILIZATION_MS, 2 * last.stabilizationMs || FIRST_STABILIZATION_MS)
-      : 0;
-    availability.last = { blocker, stabilizationMs, overAt: Number.NEGATIVE_INFINITY };
+    availability.last = { blocker, flaps: isFlapping ? last.flaps + 1 : 0, overAt: Number.NEGATIVE_INFINITY };
     log(context, 'info', 'drain.announced', { reason: blocker });
     sendDrain(context, link, { reason: blocker });
   }
@@ -139,7 +136,8 @@ export function renewWhenDue(context: StepContext, link: OpenLink): void {
 function recoveredAt({ availability, capabilities }: BridgeState, link: OpenLink): number {
   const { blocker, since, last } = availability;
   const canTakeWork = blocker === null && capabilities.jobTypes.length > 0;
-  return link.drainSent && canTakeWork ? since + (last?.stabilizationMs ?? 0) : Number.POSITIVE_INFINITY;
+  const stabilizationMs = last === null || last.flaps === 0 ? 0 : backoffMs(STABILIZATION, last.flaps - 1);
+  return link.drainSent && canTakeWork ? since + stabilizationMs : Number.POSITIVE_INFINITY;
 }
 
 function outdatedAt(context: StepContext, link: OpenLink): number {

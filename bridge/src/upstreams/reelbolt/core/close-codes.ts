@@ -1,6 +1,7 @@
 /**
  * Maps the gateway's close codes to the wait before the next dial, a message for the owner, and whether jobs are lost.
  */
+import { backoffMs } from '@reelhost/daemon/backoff';
 import { CLOSE_CODES, HELLO_SKEW_SEC } from '@reelhost/reelbolt-protocol';
 import { between } from '../../../core/back-off.js';
 import type { Problem } from './state.js';
@@ -75,8 +76,7 @@ const refusedWait: Wait = ({ random }) => between(REDIAL.refusedMs, random);
 const supersededWait: Wait = ({ random }) => between(REDIAL.supersededMs, random);
 const rateLimitedWait: Wait = ({ attempt, random }) => {
   const [low, high] = REDIAL.rateLimitedMs;
-  const cap = Math.min(REDIAL.rateLimitedCapMs, high * 2 ** Math.min(attempt, 10));
-  return between([low, Math.max(high, cap)], random);
+  return between([low, backoffMs({ firstMs: high, maxMs: REDIAL.rateLimitedCapMs }, attempt)], random);
 };
 
 type Meaning = readonly [wait: Wait, code: Problem['code'], message: string];

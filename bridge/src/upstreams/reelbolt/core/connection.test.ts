@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { backoffMs } from '../../../core/back-off.js';
+import { redialMs } from '../../../core/back-off.js';
 import { statusOf, verdictOf } from './index.js';
 import { JOB, media, Rig, SESSION } from './rig.test-kit.js';
 
@@ -356,7 +356,7 @@ describe('back-off', () => {
     const buckets = new Map<number, number>();
     for (let bridge = 0; bridge < 200; bridge += 1) {
       const random = (bridge + 0.5) / 200;
-      const second = Math.floor(backoffMs(20, random, false) / 1_000);
+      const second = Math.floor(redialMs(20, random, false) / 1_000);
       buckets.set(second, (buckets.get(second) ?? 0) + 1);
     }
     expect(Math.max(...buckets.values())).toBeLessThanOrEqual(10);

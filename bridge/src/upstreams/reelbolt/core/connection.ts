@@ -16,7 +16,7 @@ import {
   sameMajor,
   type Welcome,
 } from '@reelhost/reelbolt-protocol';
-import { backoffMs, between } from '../../../core/back-off.js';
+import { between, redialMs } from '../../../core/back-off.js';
 import { blameOversized } from './answers.js';
 import { type CloseFacts, REDIAL, verdictOf } from './close-codes.js';
 import { resumed, unsendEndings } from './endings.js';
@@ -268,7 +268,7 @@ export function refuse(context: StepContext, malformed: Malformed): void {
     detail: malformed.detail,
   });
   if (malformed.closeCode === undefined || (link.phase !== 'open' && link.phase !== 'greeting')) return;
-  const waitMs = backoffMs(context.state.attempt, context.random, holdsLease(context.state, context.now));
+  const waitMs = redialMs(context.state.attempt, context.random, holdsLease(context.state, context.now));
   close(context, malformed.closeCode, malformed.reason, waitMs);
   context.state.attempt += 1;
 }
@@ -282,7 +282,7 @@ export function closeIfFlooded(context: StepContext): void {
   if (received.count < MAX_NOISE || (link.phase !== 'open' && link.phase !== 'greeting')) return;
   log(context, 'error', 'link.flooded', { messages: received.count });
   const holds = holdsLease(context.state, context.now);
-  const waitMs = holds ? backoffMs(attempt + 3, context.random, true) : between(REDIAL.floodedMs, context.random);
+  const waitMs = holds ? redialMs(attempt + 3, context.random, true) : between(REDIAL.floodedMs, context.random);
   close(context, 1008, 'too many invalid messages', waitMs);
   context.state.attempt += 1;
   received.count = 1;
@@ -314,7 +314,7 @@ function goDown(context: StepContext, waitMs: number | null): void {
   const attempt = isProven(state.link) ? 0 : state.attempt;
   noteInterruptedAnswer(context);
   detach(context);
-  const wait = waitMs ?? backoffMs(attempt, context.random, holdsLease(state, now));
+  const wait = waitMs ?? redialMs(attempt, context.random, holdsLease(state, now));
   state.attempt = attempt + 1;
   state.link = { phase: 'down', redialAt: now + wait };
   log(context, 'info', 'link.redial', { waitMs: wait, attempt: attempt + 1 });

@@ -13,7 +13,7 @@
  * A second signal ends all jobs at once, and makes the exit code 75.
  */
 import { ExitCode } from '@reelhost/daemon/process/exit-codes';
-import { backoffMs } from '../../../core/back-off.js';
+import { redialMs } from '../../../core/back-off.js';
 import { announceDrain, renewWhenDue } from './availability.js';
 import { closeGracefully } from './connection.js';
 import { endJob, failure } from './endings.js';
@@ -163,8 +163,8 @@ function closeIfDrained(context: StepContext, link: OpenLink): void {
   // Closing the connection does not end the leases. The next connection resumes the jobs, perhaps at another replica of
   // the gateway.
   const waitMs = hasJobs
-    ? backoffMs(state.attempt, random, true)
-    : MIN_DISCONNECTED_MS + backoffMs(state.attempt + 3, random, false);
+    ? redialMs(state.attempt, random, true)
+    : MIN_DISCONNECTED_MS + redialMs(state.attempt + 3, random, false);
   state.attempt += 1;
   closeGracefully(context, 'drained', waitMs);
 }

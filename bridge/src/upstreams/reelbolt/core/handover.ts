@@ -11,7 +11,7 @@
  * job of ReelBolt runs, the old connection is retired only at the `welcome` (replica.ts).
  */
 import { type Auth, readInbound } from '@reelhost/reelbolt-protocol';
-import { backoffMs } from '../../../core/back-off.js';
+import { redialMs } from '../../../core/back-off.js';
 import type { UpstreamInput } from '../../../core/upstream.js';
 import { awaitWelcome, DIAL_MS, detach, WELCOME_MS } from './connection.js';
 import { declaredOf, sayHello } from './hello.js';
@@ -137,7 +137,7 @@ export function successorFailed(context: StepContext, link: OpenLink, reason: st
   // Restart the timer after which the relay rejects new model requests to let a reconnect happen
   // (`RENEWAL_TIMEOUT_MS`). The requests did not cause this failure.
   link.renewalWaitsSince = null;
-  const waitMs = Math.max(MIN_RETRY_MS, waitSec * 1_000, backoffMs(link.failedHandovers, context.random, false));
+  const waitMs = Math.max(MIN_RETRY_MS, waitSec * 1_000, redialMs(link.failedHandovers, context.random, false));
   dropSuccessor(context, link, waitMs);
 }
 

@@ -125,10 +125,10 @@ export type Availability = {
   pause: PauseDetails | undefined;
   /**
    * Describes the most recent `drain` that the host sent because it could not take work. `blocker` is the reason. Once
-   * the host can work again, the bridge waits `stabilizationMs` and then reconnects to undo the `drain`. `overAt` is
-   * when that reconnect began.
+   * the host can work again, the bridge reconnects to undo the `drain`, after a backoff if the reason has recurred.
+   * `flaps` counts those recurrences, and `overAt` is when that reconnect began.
    */
-  last: { readonly blocker: Blocker; readonly stabilizationMs: number; overAt: number } | null;
+  last: { readonly blocker: Blocker; readonly flaps: number; overAt: number } | null;
 };
 
 /** The first dial waits this long for executors, so that `hello` can announce them. */

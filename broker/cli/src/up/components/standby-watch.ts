@@ -2,7 +2,9 @@
  * Tracks which executors the broker finds idle, and which it needs again. The broker pushes its registry. Each update
  * has the whole state, so neither a lost update nor a restart of the broker leaves an executor stopped for good.
  */
+
 import { setTimeout as wait } from 'node:timers/promises';
+import { backoffMs } from '@reelhost/daemon/backoff';
 import { sandboxStrength } from '@reelhost/daemon/contracts/executor-fault';
 import { type Offer, offerStates } from '@reelhost/daemon/contracts/offers';
 import { OFFERS_TASK, type RuntimeView, SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
@@ -11,11 +13,8 @@ import { connect, inspect } from '../../client/connect/connection.js';
 import { OFFER_PARTS, type PartView } from '../../config/part.js';
 import type { LoadView } from '../os/resident-process.js';
 
-/**
- * The first reconnect delay, which then doubles. It is shorter than the SDK's, because a job may already be waiting.
- */
-const FIRST_RETRY_MS = 50;
-const MAX_RETRY_MS = 1_000;
+/** The backoff is shorter than the SDK's, because a job may already be waiting. */
+const RECONNECT = { firstMs: 50, maxMs: 1_000 };
 
 /** What the broker's last update asks of an executor. `stay` means that it is neither stopped nor started. */
 type StandbyRequest = 'stop' | 'stay' | 'run';
@@ -72,14 +71,14 @@ export class StandbyWatch {
   }
 
   async #follow(socket: string, { onUpdate, hasResidents, parts }: WatchDependencies): Promise<void> {
-    for (let retryMs = FIRST_RETRY_MS; !this.#hasEnded; retryMs = Math.min(retryMs * 2, MAX_RETRY_MS)) {
+    for (let retries = 0; !this.#hasEnded; retries += 1) {
       let client: BrokerClient | undefined;
       try {
         client = await connect(socket, 'up', { runtimeId: SUPERVISOR_RUNTIME_ID, reconnect: false });
         if (this.#hasEnded) return;
         this.#client = client;
         for await (const runtimes of client.watchRegistry()) {
-          retryMs = FIRST_RETRY_MS;
+          retries = 0;
           const idleStarts = await confirmIdle(client, parts(), runtimes);
           this.loads = hasResidents() ? ((await inspect(client, 'resources')).data.loads ?? []) : [];
           this.#runtimes = runtimes;
@@ -93,7 +92,7 @@ export class StandbyWatch {
         this.#runtimes = undefined;
         void client?.close();
       }
-      await wait(retryMs, undefined, { ref: false });
+      await wait(backoffMs(RECONNECT, retries), undefined, { ref: false });
     }
   }
 }

@@ -1,5 +1,7 @@
 /** Receives the ends of jobs that the broker pushes. After a reconnect it asks for those that it has not received yet. */
+
 import { setTimeout as wait } from 'node:timers/promises';
+import { backoffMs } from '@reelhost/daemon/backoff';
 import type { EndedJobs } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { connect } from '../../client/connect/connection.js';
@@ -7,8 +9,7 @@ import type { Ends } from '../../core/notices.js';
 import { readNotices } from './ended-jobs.js';
 import type { NotifyHost } from './notify-host.js';
 
-const CONNECT_AGAIN_MS = 500;
-const MAX_CONNECT_AGAIN_MS = 10_000;
+const RECONNECT = { firstMs: 500, maxMs: 10_000 };
 
 export class EndFeed {
   readonly #closed = new AbortController();
@@ -48,7 +49,7 @@ export class EndFeed {
 
   async #subscribe(signal: AbortSignal): Promise<void> {
     let since = Date.now();
-    for (let pauseMs = CONNECT_AGAIN_MS; !signal.aborted; pauseMs = Math.min(1.5 * pauseMs, MAX_CONNECT_AGAIN_MS)) {
+    for (let retries = 0; !signal.aborted; retries += 1) {
       let lose = (): void => undefined;
       const lost = new Promise<void>((resolve) => {
         lose = resolve;
@@ -65,7 +66,7 @@ export class EndFeed {
         await client.watchEnds(since, onEnds, this.through + 1);
         this.#client = client;
         await lost;
-        [since, pauseMs] = [Date.now(), CONNECT_AGAIN_MS];
+        [since, retries] = [Date.now(), 0];
       } catch {
         // The broker is away, so try again.
       } finally {
@@ -74,7 +75,7 @@ export class EndFeed {
         await client?.close();
         await this.#reading;
       }
-      await wait(pauseMs, undefined, { signal }).catch(() => undefined);
+      await wait(backoffMs(RECONNECT, retries), undefined, { signal }).catch(() => undefined);
     }
   }
 

@@ -8,6 +8,7 @@
  * The offer is withdrawn if the engine stays unavailable. It is also withdrawn if the engine's disk is full
  * (engine-space.ts), but that engine stays proven, so that workspaces can still be removed.
  */
+
 import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { enforcementProblem, needsBuiltinSeccomp } from '@reelhost/containers/enforcement';
@@ -16,6 +17,7 @@ import { engineSockets, type FoundEngine, findEngine } from '@reelhost/container
 import { labels } from '@reelhost/containers/labels';
 import { probe } from '@reelhost/containers/probe';
 import { Removals } from '@reelhost/containers/removals';
+import { backoffMs } from '@reelhost/daemon/backoff';
 import { TaskError } from '@reelhost/sdk';
 import { abortReason } from '@reelhost/session-ops/ops/op';
 import type { ImageInspectInfo } from 'dockerode';
@@ -34,8 +36,7 @@ const AGAIN_MS = 500;
 /** How often to check again for a missing engine or image. */
 const POLL_MS = 15_000;
 /** The delay after a failed probe doubles between these limits, because the probe costs seconds. */
-const FIRST_PROBE_DELAY_MS = 15_000;
-const MAX_PROBE_DELAY_MS = 300_000;
+const PROBE_RETRY = { firstMs: 15_000, maxMs: 300_000 };
 const SPACE_POLL_MS = 15_000;
 
 /** An engine that has passed the probe, with the image and settings for the commands that run in it. */
@@ -76,7 +77,7 @@ export class Proof {
   #monitoring: Promise<void> = Promise.resolve();
   /** Whether the latest attempt got as far as the probe. */
   #hasProbed = false;
-  #probeDelayMs = FIRST_PROBE_DELAY_MS;
+  #failedProbes = 0;
 
   /**
    * `onFound` is called for each engine that is found. It runs before the probe, so that leftover volumes are removed
@@ -138,7 +139,7 @@ export class Proof {
         continue;
       }
       const { proven, events } = result;
-      this.#probeDelayMs = FIRST_PROBE_DELAY_MS;
+      this.#failedProbes = 0;
       this.#proven = proven;
       for (const go of [...this.#waiting]) go();
       const changed = new AbortController();
@@ -154,9 +155,8 @@ export class Proof {
 
   #takeRetryDelayMs(): number {
     if (!this.#hasProbed) return POLL_MS;
-    const delayMs = this.#probeDelayMs;
-    this.#probeDelayMs = Math.min(2 * delayMs, MAX_PROBE_DELAY_MS);
-    return delayMs;
+    this.#failedProbes += 1;
+    return backoffMs(PROBE_RETRY, this.#failedProbes - 1);
   }
 
   async #offerWhileSpaceLasts(

@@ -1,8 +1,10 @@
 /**
  * Handles the processes that a program leaves behind: proves cheaply that there are none, or gives them time to finish.
  */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
+import { backoffMs } from '@reelhost/daemon/backoff';
 import { readProcess } from '@reelhost/daemon/platform/processes';
 import { isProcOurs, kill } from './marker.js';
 import { livingMembers, type ProcessTree } from './process-tree.js';
@@ -27,8 +29,7 @@ export interface LeftoverGrace {
  */
 const MAX_FORKS = 200;
 const MAX_ROUNDS = 3;
-const FIRST_POLL_MS = 2;
-const POLL_EVERY_MS = 100;
+const POLL = { firstMs: 2, maxMs: 100 };
 
 /** How many processes and threads this host has started; NaN where that is unknown. */
 export function countForks(): number {
@@ -79,7 +80,7 @@ export async function awaitLeftovers(
 ): Promise<string[]> {
   let usedMs = 0;
   let wasEmpty = false;
-  for (let pauseMs = FIRST_POLL_MS; ; pauseMs = Math.min(2 * pauseMs, POLL_EVERY_MS)) {
+  for (let polls = 0; ; polls += 1) {
     const polledAt = performance.now();
     // Forget the group leader's pid once its group is empty, because the kernel may then give that pid to any process.
     if (tree.leader !== undefined && !kill(-tree.leader, 0)) delete tree.leader;
@@ -88,7 +89,7 @@ export async function awaitLeftovers(
     if (members.length === 0 && wasEmpty) return [];
     if (members.length > 0 && (usedMs >= grace.graceMs || isCutShort())) return members.flatMap(nameOf);
     wasEmpty = members.length === 0;
-    await wait(wasEmpty ? FIRST_POLL_MS : pauseMs);
+    await wait(backoffMs(POLL, wasEmpty ? 0 : polls));
     if (!grace.isHeld()) usedMs += performance.now() - polledAt;
   }
 }
