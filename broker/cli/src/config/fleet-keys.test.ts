@@ -13,7 +13,6 @@ test.each([
   ['task[0].offer: needs a reelhost gateway', paired + offered],
   ['executor[0].offer: needs a reelhost gateway', `${paired}${executor}offer = ["a"]`],
   ['ignore_pause: must not be true with offer', `${offered}ignore_pause = true`],
-  ['sandbox: must be set with offer and inputs', `${offered}inputs = ["assets"]`],
   ['inputs: must be a list of the names', `${sent}inputs = "assets"`],
   ['inputs[0]: must be a list of the names', `${sent}inputs = ["../textures"]`],
   ['inputs: must not have out', `${sent}inputs = ["out"]`],

@@ -117,11 +117,6 @@ export function* taskProblems(task: TaskKeys): Generator<Problem> {
   yield* nameProblems('name', task.name);
   yield* argsProblems(allowed, inputs);
   const { texts = {} } = offeredArgsOf(allowed);
-  if (task.sandbox === undefined && (inputs.length > 0 || Object.keys(texts).length > 0)) {
-    const what = inputs.length > 0 ? 'inputs' : 'text in offer_args';
-    const why = "a sender's files or text can steer the program";
-    yield ['sandbox', `must be set with offer and ${what}, because ${why}; write true, or false to run it unconfined`];
-  }
   for (const name of namesInPaths(command, ['file', 'out', ...inputs]))
     if (Object.hasOwn(texts, name) && texts[name]?.pattern === undefined)
       yield [

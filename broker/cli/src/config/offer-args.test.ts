@@ -48,9 +48,13 @@ test.each([
   expect(() => offerWith(entry)).toThrow(`task[0].offer_args.${message}`);
 });
 
-test('asks for a choice about the sandbox with text, but not with a range', () => {
-  expect(() => offerWith('{ max_length = 9 }', { more: '' })).toThrow('sandbox: must be set with offer and text');
-  expect(offerWith('{ min = 1, max = 9 }', { more: '' }).ranges).toBeDefined();
+test.each([
+  ['', false],
+  ['sandbox = false', true],
+  ['sandbox = true', true],
+  ['sandbox = { read = ["/opt"] }', true],
+])('a task with %j is offered: %s', (more, isOffered) => {
+  for (const entry of ['[1]', '{ max_length = 9 }']) expect(offerWith(entry, { more }) !== undefined).toBe(isOffered);
 });
 
 test.each(['{v:path}', '{out}-{v}.png', '/models/{v}', '--model=models/en-{v}.bin'])(

@@ -177,7 +177,7 @@ export const Task = z
     inputs: Inputs.optional(),
     ...InputLimitKeys.shape,
     outputs: z.array(Argument, 'must be an array of paths, such as ["{name}.txt"]').optional(),
-    /** Leaving this key out is the same as false, except that `doctor` may then suggest a sandbox. */
+    /** Without this key the task runs unconfined, but is not offered, and `doctor` may suggest a sandbox. */
     sandbox: Sandbox.optional(),
     /** Whether an output from a sandbox or a fleet may replace a file. By default it may, with a warning. */
     replace: z.boolean('must be true or false, without quotes').optional(),

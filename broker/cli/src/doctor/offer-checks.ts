@@ -1,5 +1,6 @@
 import { type CheckResult, pass, warn } from '@reelhost/daemon/contracts/host-check';
 import { expectedExecutors } from '../client/health/part-troubles.js';
+import { withheldOffersOf, withheldOfferWarning } from '../client/health/withheld-offers.js';
 import type { UpConfig } from '../config/config.js';
 import type { HostStatus } from '../status/host-status.js';
 import { describeOffer, offerWarnings } from '../status/offers.js';
@@ -14,7 +15,9 @@ export function checkOffers(config: UpConfig | undefined, host: HostStatus): Che
   const stale = host.offers.filter(
     ({ task, problem }) => problem === null && !configured.some((offer) => offer.task === task),
   );
+  const withheld = config === undefined ? [] : withheldOffersOf(config).map(withheldOfferWarning);
   return [
+    ...withheld.map(({ message, fix }) => warn('offer', message, fix)),
     ...configured.map((offer) => {
       if (config?.bridge?.enabled !== true)
         return warn('offer', `task ${offer.task} is not offered: this host has no gateway`, 'reelhost join https://…');

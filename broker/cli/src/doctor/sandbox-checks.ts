@@ -24,14 +24,13 @@ async function trySandbox({ name }: TaskConfig, config: UpConfig): Promise<Check
 }
 
 /**
- * Suggests a sandbox for a task that is offered to a gateway or used by a watch. The result is a skip, not a warning,
- * because `doctor --strict` must accept a task without the `sandbox` key.
+ * Suggests a sandbox for a task that a watch uses. The result is a skip, not a warning, because `doctor --strict` must
+ * accept a task without the `sandbox` key.
  */
-function suggestSandbox({ name, sandbox, offer, gateway }: TaskConfig, { watch }: UpConfig): CheckResult | undefined {
+function suggestSandbox({ name, sandbox, gateway }: TaskConfig, { watch }: UpConfig): CheckResult | undefined {
   const isWatched = watch.some(({ task }) => task === name);
-  if (sandbox === false || gateway !== undefined || !(offer === true || isWatched)) return undefined;
-  const source = offer === true ? 'files that senders choose' : 'the files of a watched folder';
+  if (sandbox === false || gateway !== undefined || !isWatched) return undefined;
   const fix =
     'add sandbox = true and replace = false (true lets outputs replace files) to its [[task]], or sandbox = false if you trust those files';
-  return { ...skip('task_sandbox', `task ${name} runs as you, unconfined, on ${source}`), fix };
+  return { ...skip('task_sandbox', `task ${name} runs as you, unconfined, on the files of a watched folder`), fix };
 }

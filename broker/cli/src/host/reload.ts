@@ -10,6 +10,7 @@ import { editedScriptWarnings } from '../client/health/edited-scripts.js';
 import { ignoredTableWarnings } from '../client/health/ignored-tables.js';
 import { awaitsFirstStart, isConnected } from '../client/health/part-troubles.js';
 import { printSetupWarnings } from '../client/health/setup-warnings.js';
+import { withheldOfferWarning } from '../client/health/withheld-offers.js';
 import { isRegistering, reportedFaults } from '../client/host/ffmpeg-fault.js';
 import { type PatienceFlags, patienceOf } from '../client/host/patience.js';
 import { askUp, type UpChanges, type UpRequest } from '../client/host/requests.js';
@@ -90,14 +91,15 @@ async function change(request: UpRequest, options: ChangeOptions): Promise<numbe
 }
 
 /**
- * Warns of edits that a reload does not apply: changed scripts of running executors, and configuration tables that a
- * host started on demand ignores.
+ * Warns of edits that a reload does not apply: changed scripts of running executors, configuration tables that a host
+ * started on demand ignores, and an `offer` without `sandbox`.
  */
 async function warnOfIgnoredEdits(stateDir: string): Promise<void> {
   const up = readUpStatus(stateDir);
   if (up === null) return;
   printSetupWarnings(await editedScriptWarnings(up, up.parts));
   printSetupWarnings(await ignoredTableWarnings(up, stateDir));
+  printSetupWarnings((up.withheldOffers ?? []).map(withheldOfferWarning));
 }
 
 function consequenceLines(request: UpRequest, remote: readonly BridgeJob[], stateDir: string): string[] {

@@ -29,6 +29,9 @@ describe('setup', () => {
     mkdirSync(fileOf(''), { recursive: true, mode: 0o700 });
     const task = '[[task]]\nname = "ocr"\ncommand = ["cat", "{file}"]\nidempotent = true\noffer = true\n';
     writeFileSync(fileOf('config.toml'), task);
+    const withheld = reelhost('setup', GATEWAY, '--device-id', 'd');
+    expect(withheld).toMatchObject({ code: 0, err: expect.stringMatching(/ocr is not offered.*add sandbox = true/) });
+    writeFileSync(fileOf('config.toml'), `${task}sandbox = false\n`);
     const { code, out, err } = reelhost('setup', GATEWAY, '--device-id', 'd');
     expect(out).toContain('This host offers ocr, and takes no ffmpeg jobs.');
     expect(code).toBe(0);

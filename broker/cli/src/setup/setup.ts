@@ -7,6 +7,8 @@ import { existsSync } from 'node:fs';
 import type { CheckResult } from '@reelhost/daemon/contracts/host-check';
 import { isLoopback } from '@reelhost/daemon/net/loopback';
 import { shellWord } from '@reelhost/protocol/internal';
+import { printSetupWarnings } from '../client/health/setup-warnings.js';
+import { withheldOffersOf, withheldOfferWarning } from '../client/health/withheld-offers.js';
 import { checkExecutors } from '../config/handover.js';
 import { LOCAL_HOST_CONFIG } from '../config/local-host-config.js';
 import { expandHome, type HostPaths, hostPaths } from '../config/paths.js';
@@ -107,7 +109,7 @@ export async function checkComputer(paths: HostPaths, forGateway: boolean, repla
 
 async function offersOnlyTasks(paths: HostPaths): Promise<boolean> {
   const config = await readConfigToJoin(paths).catch(() => undefined);
-  return config !== undefined && offersOf(config).length > 0 && !hasFfmpeg(config);
+  return config !== undefined && offersOf(config).length + withheldOffersOf(config).length > 0 && !hasFfmpeg(config);
 }
 
 /** Prints what the computer or an existing configuration lacks, or that the host is ready. */
@@ -122,7 +124,9 @@ export async function printReadiness(
   const kept = isKept ? await readConfigToJoin(paths) : undefined;
   const runsFfmpeg = kept === undefined || kept.executor.some(({ name }) => name === 'ffmpeg');
   const offered = kept === undefined ? [] : offersOf(kept).map(({ task }) => task);
-  if (!runsFfmpeg && offered.length === 0) {
+  const withheld = kept === undefined ? [] : withheldOffersOf(kept);
+  printSetupWarnings(withheld.map(withheldOfferWarning));
+  if (!runsFfmpeg && offered.length + withheld.length === 0) {
     printNotice(`warning: ${paths.config} has no ffmpeg executor, so this host will take no ffmpeg jobs.`);
     printNotice('To take them, append these lines to it, and run "reelhost reload" if the host is running:');
     for (const line of LOCAL_HOST_CONFIG.trimEnd().split('\n')) printNotice(`  ${line}`);

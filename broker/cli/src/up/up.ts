@@ -9,6 +9,7 @@ import { programProblem } from '@reelhost/daemon/platform/programs';
 import { earlyEndWarning } from '../client/caller/caller-unit.js';
 import { readBrokerStatus } from '../client/health/broker-status.js';
 import { printSetupWarnings } from '../client/health/setup-warnings.js';
+import { withheldOffersOf, withheldOfferWarning } from '../client/health/withheld-offers.js';
 import { readConfig, type UpConfig } from '../config/config.js';
 import { defaultConfig, readLocalConfig } from '../config/local-config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
@@ -62,12 +63,13 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     return { config: next, parts };
   };
   const plan = planOf(config);
+  const withheld = withheldOffersOf(config).map(withheldOfferWarning);
   if (options.check === true) {
     await requireStartable(config.file, plan.parts);
     const [notifier] = config.notify?.command ?? [];
     const problem = notifier === undefined ? null : programProblem(notifier, process.env['PATH']);
     if (problem !== null) printNotice(`warning: [notify] command: ${problem}`);
-    printSetupWarnings(shellScriptWarnings(config.task));
+    printSetupWarnings([...shellScriptWarnings(config.task), ...withheld]);
     print(`${config.file} is valid; it starts: ${plan.parts.map(({ name }) => name).join(', ')}`);
     return ExitCode.done;
   }
@@ -88,6 +90,8 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     const placedPlanOf = (next: UpConfig): HostPlan =>
       planOf(lasting && next.socket === config.socket ? { ...next, socket: lasting, loginSocket: next.socket } : next);
     watchParentPipe();
+    for (const { message, fix } of withheld)
+      output.log('warn', 'up.task_not_offered', { reason: `${message}; ${fix}` });
     // Warn if systemd will kill the host early. For an on-demand host, the command that started it prints this warning.
     if (config.file !== LOCAL_HOST) {
       void earlyEndWarning('host', config.stateDir).then((reason) => {

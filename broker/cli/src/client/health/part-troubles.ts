@@ -9,6 +9,7 @@ import type { BrokerStatus } from './broker-status.js';
 import { isProbing, PROBING_TEXT } from './ffmpeg-probing.js';
 import { possibleServers } from './part-tasks.js';
 import type { Trouble } from './trouble.js';
+import { withheldOfferWarning } from './withheld-offers.js';
 
 /** After an executor has run this long without connecting, the warning about it includes advice. */
 export const LOADS_WITHIN_MS = 60_000;
@@ -103,7 +104,7 @@ export function upWarnings(up: UpStatus, broker: BrokerStatus): Trouble[] {
     });
   }
   if (up.source !== undefined && up.stopping !== true && hasChanged(up.source)) warnings.push(configChanged(up.source));
-  return warnings;
+  return [...warnings, ...(up.withheldOffers ?? []).map(withheldOfferWarning)];
 }
 
 /** Returns the warning that the configuration file has an edit that the host has not applied. */

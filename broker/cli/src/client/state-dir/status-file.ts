@@ -101,6 +101,8 @@ export interface UpStatus {
   readonly takesStop?: boolean;
   /** The components that it supervises. */
   readonly parts: readonly UpPartStatus[];
+  /** The tasks that have `offer`, but are not offered because they lack the key `sandbox`. */
+  readonly withheldOffers?: readonly string[];
   /** The scripts of the running executors. `status --json` leaves them out. */
   readonly scripts?: readonly LoadedScript[];
 }

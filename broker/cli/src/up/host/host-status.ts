@@ -1,4 +1,6 @@
 /** Keeps the status file of `up` current. */
+
+import { withheldOffersOf } from '../../client/health/withheld-offers.js';
 import { describePart, writeUpStatus } from '../../client/state-dir/status-file.js';
 import { LoadedScripts } from '../components/loaded-scripts.js';
 import type { HostPieces } from './host-pieces.js';
@@ -44,6 +46,7 @@ export class HostStatus {
         stopping,
         parts,
         scripts,
+        withheldOffers: withheldOffersOf(host.plan.config),
       });
     } catch (error) {
       // A full disk must not end the host.

@@ -13,6 +13,7 @@ import { FLEET_FLAGS, type Offer, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/c
 import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/contracts/task-sandbox';
 import { MAX_SOCKET_PATH_BYTES } from '@reelhost/protocol';
 import { SAVE_MS } from '@reelhost/protocol/internal';
+import { withheldOffersOf } from '../../client/health/withheld-offers.js';
 import { COMMAND_FILE } from '../../command-file.js';
 import { bencherExecutor } from '../../config/bencher-table.js';
 import type { UpConfig } from '../../config/config.js';
@@ -114,8 +115,10 @@ export function offersOf(config: UpConfig): Offer[] {
   });
   const namesOf = (wanted: ExecutorConfig): string[] =>
     processesOf(config).flatMap(({ block, name }) => (block === wanted ? brokerName(name) : []));
+  const withheld = withheldOffersOf(config);
+  const tasks = config.task.filter((block) => block.offer && !withheld.includes(block.name));
   return [
-    ...config.task.flatMap((block) => (block.offer ? offer(block.name, [`task:${block.name}`], block) : [])),
+    ...tasks.map((block) => offer(block.name, [`task:${block.name}`], block)),
     ...config.executor.flatMap((block) => (block.offer ?? []).map((task) => offer(task, namesOf(block), block))),
   ];
 }

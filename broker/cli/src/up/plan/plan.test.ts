@@ -106,7 +106,7 @@ it('backup = false turns off the backups of a watch, and the replace of its task
 
 it('only the component that serves offered tasks flushes the files of its steps', () => {
   const bridge = '[bridge]\ngateway = "wss://g.example"\ndevice_id = "d"\ndevice_key = "k"\n';
-  const task = '[[task]]\nname = "t"\ncommand = ["cat", "{file}"]\nidempotent = true\noffer = true\n';
+  const task = '[[task]]\nname = "t"\ncommand = ["cat", "{file}"]\nidempotent = true\noffer = true\nsandbox = false\n';
   const parts = planParts(checkConfig(bridge + task, places), 'info', {});
   expect(parts.filter(({ rules }) => rules?.flushes_steps).map(({ name }) => name)).toEqual(['offers']);
 });
