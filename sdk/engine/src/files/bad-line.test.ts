@@ -9,7 +9,7 @@ vi.mock('../gateway/gateway-api.js', async (real) => ({
   sleep: (ms: number) => time.sleep(ms),
 }));
 
-testOnBadLine(6, (origin) => {
+testOnBadLine((origin) => {
   const url = async (): Promise<string> => origin;
   return { get: () => readSmall(url, undefined), put: (content) => writeSmall(url, content, undefined) };
 });

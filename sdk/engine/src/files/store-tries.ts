@@ -1,17 +1,11 @@
 /** Sends the requests of one transfer, and decides whether and when to retry a failed one. */
-import { OutageBudget } from '@reelhost/daemon/net/network-limits';
+import { TransferRetries } from '@reelhost/daemon/net/transfer-retries';
 import { explainStoreAnswer, isTransientStoreAnswer } from '@reelhost/media';
 import { isStoreAway, MAX_RETRY_AFTER_MS, parseRetryAfter } from '@reelhost/media/internal';
 import { StoreFailed } from '../errors.js';
 import { sleep, throwIfCancelled } from '../gateway/gateway-api.js';
 import { knownStores, send } from '../net/trust.js';
 
-/**
- * The maximum number of tries without progress. A network outage has a time limit instead, and a store that reports
- * itself unavailable is retried until both limits are reached.
- */
-const MAX_TRIES = 6;
-const RETRY_MS = 500;
 const MAX_REFUSAL_BYTES = 8_192;
 const REFUSAL_WITHIN_MS = 2_000;
 /** Cloudflare reports an unreachable or slow server with 520 and above. */
@@ -25,9 +19,7 @@ const TUNNEL_DOWN = 530;
 const STORE_ERROR = /"error"\s*:|<Code>/;
 
 export class StoreTries {
-  #tries = 1;
-  #outage: OutageBudget | undefined;
-  #away: { tries: number; readonly budget: OutageBudget } | undefined;
+  #retries: TransferRetries | undefined;
   #startedAt = 0;
   /** Whether an outage made the last request fail. */
   #isOutage = false;
@@ -51,9 +43,7 @@ export class StoreTries {
 
   /** Resets the retry limits after the transfer has made progress. */
   reset(): void {
-    this.#tries = 0;
-    this.#outage = undefined;
-    this.#away = undefined;
+    this.#retries = undefined;
   }
 
   /** Waits before the next try. @returns the problem in words @throws StoreFailed if there is no next try, Cancelled */
@@ -78,33 +68,13 @@ export class StoreTries {
 
   #nextPause(problem: Response | Error): number | undefined {
     const tryMs = performance.now() - this.#startedAt;
-    if (this.#isOutage) {
-      this.#outage ??= new OutageBudget();
-      return this.#outage.pauseAfter(tryMs);
-    }
-    if (problem instanceof Response && isStoreAway(problem.status)) return this.#pauseWhileAway(problem, tryMs);
-    const tries = this.#tries;
-    this.#tries += 1;
-    return pauseAfterTries(tries);
+    this.#retries ??= new TransferRetries();
+    if (!(problem instanceof Response && isStoreAway(problem.status)))
+      return this.#retries.pauseAfter({ kind: this.#isOutage ? 'outage' : 'transient', tryMs });
+    const header = problem.status === TUNNEL_DOWN ? null : problem.headers.get('retry-after');
+    const retryAfterMs = Math.min(parseRetryAfter(header ?? undefined, Date.now()) ?? 0, MAX_RETRY_AFTER_MS);
+    return this.#retries.pauseAfter({ kind: 'away', tryMs, retryAfterMs });
   }
-
-  /**
-   * Returns the pause for an unavailable store. These tries have their own count and time limit, so that they do not
-   * use up those of other failures.
-   */
-  #pauseWhileAway({ status, headers }: Response, tryMs: number): number | undefined {
-    this.#away ??= { tries: Math.min(this.#tries, 1), budget: new OutageBudget() };
-    const usualMs = pauseAfterTries(this.#away.tries);
-    this.#away.tries += 1;
-    const header = status === TUNNEL_DOWN ? null : headers.get('retry-after');
-    const requestedMs = parseRetryAfter(header ?? undefined, Date.now()) ?? 0;
-    const minPauseMs = Math.max(usualMs ?? 0, Math.min(requestedMs, MAX_RETRY_AFTER_MS));
-    return this.#away.budget.pauseAfter(tryMs, minPauseMs) ?? (usualMs === undefined ? undefined : minPauseMs);
-  }
-}
-
-function pauseAfterTries(tries: number): number | undefined {
-  return tries >= MAX_TRIES ? undefined : RETRY_MS * 2 ** Math.max(0, tries - 1);
 }
 
 /** Reads the beginning of a body, which may be endless, stalled or truncated. */

@@ -1,5 +1,6 @@
+import { parseRetryAfter } from '@reelhost/media/internal';
 import { describe, expect, it } from 'vitest';
-import { delayBefore, judgeAnswer, MAX_TRIES, parseRetryAfter } from './retry-policy.js';
+import { judgeAnswer } from './retry-policy.js';
 
 describe('the classification of a store response', () => {
   it.each<[number, string, object]>([
@@ -26,12 +27,7 @@ describe('the classification of a store response', () => {
     expect(judgeAnswer(status, body)).toMatchObject(meaning);
   });
 
-  it('waits longer each time, ends after the last try, and obeys the store within reason', () => {
-    expect([2, 3, 4, 5].map((next) => delayBefore(next, 0.999999))).toEqual([250, 500, 1000, 2000]);
-    expect(delayBefore(2, 0)).toBe(125);
-    expect(delayBefore(MAX_TRIES + 1, 0)).toBeUndefined();
-    expect(delayBefore(2, 0, 4000)).toBe(4000);
-    expect(delayBefore(2, 0, 61_000)).toBeUndefined();
+  it('reads Retry-After as seconds or as a date', () => {
     expect(parseRetryAfter('12', 0)).toBe(12_000);
     expect(parseRetryAfter('Thu, 01 Jan 1970 00:00:30 GMT', 10_000)).toBe(20_000);
     expect(parseRetryAfter('Thu, 01 Jan 1970 00:00:01 GMT', 10_000)).toBe(0);

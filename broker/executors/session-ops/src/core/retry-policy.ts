@@ -1,5 +1,5 @@
 /**
- * Decides what the answer of an object store means, and how long to wait before the next try.
+ * Decides what the answer of an object store means, and so whether the transfer is tried again.
  *
  * The executor retries after connection errors, 1xx statuses, and errors that the store calls transient. It does not
  * retry an expired or refused URL (403, or 400 with ExpiredRequest), but the op's error is retryable, because the
@@ -7,21 +7,13 @@
  * on one server.
  */
 import { isTransientStoreAnswer } from '@reelhost/media';
-import { MAX_RETRY_AFTER_MS } from '@reelhost/media/internal';
 import { ENGINE_PHRASES } from './engine-phrases.js';
-
-export { MAX_RETRY_AFTER_MS, parseRetryAfter } from '@reelhost/media/internal';
 
 /** What the transfer does after a status code. */
 export type AnswerMeaning =
   | { kind: 'done' }
   | { kind: 'again'; reason: string }
   | { kind: 'refused'; reason: string; retryable: boolean; detail?: 'url_expired' | 'redirect' | 'not_found' };
-
-/** Tries per transfer, the first included. */
-export const MAX_TRIES = 5;
-const FIRST_DELAY_MS = 250;
-const MAX_DELAY_MS = 8_000;
 
 /** Classifies a store's answer. `body` is the beginning of its body, which is needed only for errors. */
 export function judgeAnswer(status: number, body: string): AnswerMeaning {
@@ -56,16 +48,4 @@ export function judgeAnswer(status: number, body: string): AnswerMeaning {
     };
   }
   return { kind: 'refused', reason: `the store answered ${status}`, retryable: status >= 500 && status !== 507 };
-}
-
-/**
- * Returns the milliseconds until try number `next` (2 is the first retry), or undefined if there is no further try.
- * `random` is in [0, 1); `retryAfterMs` is what the store asked for. If the store asks for too long a wait, the
- * transfer fails at once.
- */
-export function delayBefore(next: number, random: number, retryAfterMs?: number): number | undefined {
-  if (next > MAX_TRIES) return undefined;
-  if (retryAfterMs !== undefined) return retryAfterMs > MAX_RETRY_AFTER_MS ? undefined : retryAfterMs;
-  const full = Math.min(MAX_DELAY_MS, FIRST_DELAY_MS * 2 ** (next - 2));
-  return Math.round(full / 2 + (full / 2) * random);
 }

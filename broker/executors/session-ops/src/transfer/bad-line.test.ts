@@ -9,7 +9,7 @@ import { upload } from './upload.js';
 
 const { testOnBadLine, time } = await badLineSuite();
 
-testOnBadLine(5, (origin, scope) => {
+testOnBadLine((origin, scope) => {
   const transport = scope.use(createTransport({ variables: {}, allowStores: [parseStoreEntry(origin)] }));
   const request = { url: origin, maxBytes: 1e9, signal: new AbortController().signal, clock: time };
   return {

@@ -1,9 +1,9 @@
 /** Provides what downloads and uploads share: the retry loop, the wait for a response, and the reading of an error. */
 import type { ClientRequest, IncomingMessage } from 'node:http';
-import { OutageBudget } from '@reelhost/daemon/net/network-limits';
+import { TransferRetries } from '@reelhost/daemon/net/transfer-retries';
 import { explainStoreAnswer } from '@reelhost/media';
-import { isStoreAway, MAX_RETRY_AFTER_MS } from '@reelhost/media/internal';
-import { delayBefore, judgeAnswer, parseRetryAfter } from '../core/retry-policy.js';
+import { isStoreAway, MAX_RETRY_AFTER_MS, parseRetryAfter } from '@reelhost/media/internal';
+import { judgeAnswer } from '../core/retry-policy.js';
 import { asTransferError, redactUrl, TransferError } from './transfer-error.js';
 
 /**
@@ -50,13 +50,9 @@ export const systemClock: TransferClock = {
 export type Attempt<T> = (number: number) => Promise<T>;
 
 /**
- * Calls `attempt` until it succeeds or the retry policy gives up. The limit depends on the failure:
- * - If the store is full, it retries for up to `MAX_SPACE_WAIT_MS`, however many tries that takes.
- * - During a network outage, it retries until an {@link OutageBudget} has run out of time.
- * - If the store answers that it is unavailable, it retries until both `MAX_TRIES` and such a budget are used up.
- * - After other transient errors, it gives up at `MAX_TRIES`.
- *
- * All limits but the first start over whenever `reached`, which returns the transfer's byte offset, shows progress.
+ * Calls `attempt` until it succeeds or {@link TransferRetries} gives up. Its limits start over whenever `reached`, which
+ * returns the transfer's byte offset, shows progress. If the store is full, it retries for up to `MAX_SPACE_WAIT_MS`,
+ * however many tries that takes. If the store requests too long a pause, the transfer fails at once.
  * @throws TransferError of the last try.
  */
 export async function withTries<T>(
@@ -67,9 +63,7 @@ export async function withTries<T>(
   reached: () => number = () => 0,
   isOutage: (error: unknown) => boolean = () => false,
 ): Promise<T> {
-  let failures = 0;
-  let outage = new OutageBudget();
-  let away = { failures: 0, budget: new OutageBudget() };
+  let retries = new TransferRetries();
   const spaceWaitEndsAt = clock.now() + MAX_SPACE_WAIT_MS;
   for (let number = 1; ; number += 1) {
     const before = reached();
@@ -80,21 +74,12 @@ export async function withTries<T>(
       const error = asTransferError(caught, url);
       if (signal.aborted) throw new TransferError('aborted', 'the transfer was stopped', { cause: error });
       const awaitsSpace = error.detail === 'store_full' && clock.now() < spaceWaitEndsAt;
-      if (reached() > before || awaitsSpace) {
-        failures = 0;
-        outage = new OutageBudget();
-        away = { failures: 0, budget: new OutageBudget() };
-      }
-      let delay: number | undefined;
-      if (isOutage(error) || isOutage(error.cause)) delay = outage.pauseAfter(clock.now() - startedAt);
-      else if (error.isAway) {
-        away.failures += 1;
-        const usual = delayBefore(away.failures + 1, clock.random(), error.retryAfterMs);
-        delay = away.budget.pauseAfter(clock.now() - startedAt, usual ?? error.retryAfterMs) ?? usual;
-      } else if (error.again) {
-        failures += 1;
-        delay = delayBefore(failures + 1, clock.random(), error.retryAfterMs);
-      }
+      if (reached() > before || awaitsSpace) retries = new TransferRetries();
+      const { isAway, again, retryAfterMs = 0 } = error;
+      const kind = isOutage(error) || isOutage(error.cause) ? 'outage' : isAway ? 'away' : 'transient';
+      const mayRetry = kind === 'outage' || (again && retryAfterMs <= MAX_RETRY_AFTER_MS);
+      const tryMs = clock.now() - startedAt;
+      const delay = mayRetry ? retries.pauseAfter({ kind, tryMs, retryAfterMs }, clock.random()) : undefined;
       if (delay === undefined) throw number === 1 ? error : afterTries(error, number);
       await clock.sleep(delay, signal);
     }
@@ -165,7 +150,7 @@ export async function refusal(url: URL, response: IncomingMessage, clock: Transf
     case 'again':
       return new TransferError('failed', `${meaning.reason}: ${where}`, {
         again: true,
-        isAway: isStoreAway(status) && (retryAfterMs ?? 0) <= MAX_RETRY_AFTER_MS,
+        isAway: isStoreAway(status),
         retryable: true,
         ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
       });

@@ -99,7 +99,7 @@ it('a download outlasts four cuts by a store that ignores ranges', async () => {
 
 it('a download fails after tries that bring no bytes, and leaves no file', async () => {
   const store = await storeThat((response, from) => send(response, FIRST, from, from ? 0 : 5_000, '"a"'));
-  await expect(store.get()).rejects.toThrow('given up after 5 tries');
+  await expect(store.get()).rejects.toThrow('given up after 6 tries');
   expect(readdirSync(store.dir)).toEqual([]);
 });
 

@@ -171,7 +171,7 @@ describe('sending a file', () => {
     expect(await put()).toEqual({ bytes: content.length, sha256: sha256(content) });
     expect(seen).toHaveLength(3);
     expect(seen[2]).toMatchObject({ bytes: content.length, sha256: sha256(content) });
-    expect(waits).toEqual([188, 7000]);
+    expect(waits).toEqual([375, 7000]);
   });
 
   it('reads the answer of a store that refuses before it has read everything', async () => {
@@ -221,13 +221,13 @@ describe('sending a file', () => {
     await failure(put({ source: source('link') }));
   });
 
-  it('gives up after five tries and says so', async () => {
+  it('gives up after six tries and says so', async () => {
     await writeFile(file('out.bin'), 'x');
     answer = (_request, response) => response.writeHead(500).end();
     const error = await failure(put());
     expect(error).toMatchObject({ code: 'failed', retryable: true });
-    expect(error.message).toContain('5 tries');
-    expect(seen).toHaveLength(5);
+    expect(error.message).toContain('6 tries');
+    expect(seen).toHaveLength(6);
   });
 
   it('keeps the connection for the next transfer', async () => {
