@@ -115,7 +115,7 @@ export async function rerun(words: readonly string[], options: RerunOptions): Pr
     releaseHost();
     const handles = jobs.flatMap(({ id }) => newJobs.get(id) ?? []);
     if (options.follow === true && handles[0] !== undefined)
-      return followSubmitted(client, handles[0], jobs[0]?.task ?? '', interruptSignal());
+      return followSubmitted(client, handles[0], interruptSignal());
     const followed = handles.map((handle) => ({ handle }));
     if (wait)
       return follow(client, followed, {

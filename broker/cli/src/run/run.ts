@@ -7,7 +7,7 @@ import { existsSync, statSync } from 'node:fs';
 import { basename, isAbsolute } from 'node:path';
 import { hasReachableChunks } from '@reelhost/daemon/contracts/chunk-notes';
 import { removeChunks } from '@reelhost/daemon/contracts/kept-chunks';
-import { jobFile, LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/contracts/local-run';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run';
 import { isRecording } from '@reelhost/daemon/contracts/recordings';
 import { bytesOf, MAX_FILE_NAME_BYTES } from '@reelhost/media/internal';
 import { shellWord } from '@reelhost/protocol/internal';
@@ -15,7 +15,7 @@ import type { BrokerClient, JobHandle, JobOutcome, ProgressReport } from '@reelh
 import { withJobHost } from '../client/caller/enclosing-job.js';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';
 import { asCommandError } from '../client/connect/broker-access.js';
-import { requireStateDir } from '../client/connect/connection.js';
+import { requireCurrentRelease, requireStateDir } from '../client/connect/connection.js';
 import { keepHost, openHost, untilLost } from '../client/host/local-host.js';
 import { clearFleetOf } from '../client/jobs/cancelled-encode.js';
 import { type JobFlags, jobOptions } from '../client/jobs/job-options.js';
@@ -44,8 +44,8 @@ import { type Confinement, readConfinement, unconfinedWarning } from './confinem
 import { type DistributionFlags, distributionOf } from './distribution.js';
 import { findDuplicateWithChunks, warnOfDuplicate } from './duplicates.js';
 import { meantFfmpeg } from './environment.js';
+import { followLog } from './ffmpeg-log.js';
 import { awaitKeptRecording } from './kept-recording.js';
-import { LogFollower } from './log-follower.js';
 import { ffmpegExitCode, hadLog, kindOf, printOutcome, resultOf } from './outcome.js';
 import { openPipes, type Pipes, refuseLostStreams, savePipedLists } from './pipes.js';
 import { refusalOf } from './refusal.js';
@@ -144,8 +144,11 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
   const releaseHost = isNested ? () => undefined : keepHost(client, options, note);
   const signals = isNested ? new StepSignals(client) : undefined;
   let pipes: Pipes | undefined;
+  let finishLog: (() => Promise<boolean>) | undefined;
   try {
     const stateDir = requireStateDir(client);
+    // The executor of an earlier release keeps ffmpeg's log apart from the job's output. A preset shows no log.
+    if (options.wait && command.preset === undefined) requireCurrentRelease(client, "showing ffmpeg's log");
     const begun = options.after === undefined && !isNested ? await findDuplicateWithChunks(client, command) : undefined;
     let id = begun ?? newJobId();
     if (begun !== undefined) printNotice(`job ${id.slice(0, 8)} is already running this command; following it`);
@@ -173,7 +176,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
       return ExitCode.done;
     }
     const line = new ProgressLine(id.slice(0, 8), 'Ctrl-C cancels');
-    const log = new LogFollower(jobFile(stateDir, id, 'log'), line);
+    finishLog = followLog(stateDir, id, line);
     const showsProgress = !isSilent && (step === undefined || process.stderr.isTTY);
     let ended: Ended | undefined;
     for (;;) {
@@ -204,17 +207,9 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     const isUnfinished = outcome.state !== 'completed' && isRecording(pipes.order);
     if (isUnfinished) line.clear();
     const kept = isUnfinished ? await awaitKeptRecording(stateDir, id) : undefined;
-    // Keep a step's log file, so that a replay can print it again for a script that reads measurements from it.
-    const isLogShown = await (isNested ? log.drain() : log.finish());
+    const isLogShown = await finishLog();
     line.clear();
-    // Notify the user if a replayed step's log cannot be printed again. Old logs are removed together with their
-    // orders.
-    if (
-      isReplayed &&
-      outcome.state === 'completed' &&
-      !isLogShown &&
-      (hadLog(outcome, command) || readLocalOrder(stateDir, id) === null)
-    )
+    if (isReplayed && !isLogShown && hadLog(outcome, command))
       printNotice(
         `reelhost: step "${step.name}" has succeeded, but its log is no longer kept; ${await startAfresh(client, step.parent)}`,
       );
@@ -244,6 +239,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
   } finally {
     releaseHost();
     pipes?.close();
+    await finishLog?.().catch(() => undefined);
     await client.close();
   }
 }

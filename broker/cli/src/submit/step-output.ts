@@ -7,7 +7,7 @@
  * already printed. Standard error is only a log, so it is copied from all runs.
  */
 import { createHash } from 'node:crypto';
-import { setImmediate as nextRound, setTimeout as wait } from 'node:timers/promises';
+import { setImmediate as nextRound } from 'node:timers/promises';
 import { type OutputStream, outputDirOf } from '@reelhost/daemon/output/pieces';
 import { writeReadPosition } from '@reelhost/daemon/output/read-position';
 import { type OutputPart, OutputReader, readOutput } from '@reelhost/daemon/output/reader';
@@ -20,7 +20,6 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { gapText } from '../logs/job-output.js';
 import { printNotice } from '../terminal/terminal.js';
 
-const POLL_MS = 50;
 const USE_A_FILE = 'let it write large output to a file';
 const LINE_FEED = 10;
 /**
@@ -81,7 +80,8 @@ export class StepOutput {
    */
   async copy(): Promise<void> {
     if (this.handle.job?.state === 'completed') await this.#prepareReplay();
-    await this.#copyFiles();
+    const reader = new OutputReader(this.#folder, this.handle.jobId);
+    for await (const part of reader.follow(this.handle.outcome)) await this.#show(part);
     try {
       await this.#finish(await this.handle.outcome);
     } finally {
@@ -145,23 +145,6 @@ export class StepOutput {
     const stdout = stdoutOf(await this.handle.outcome);
     this.#passed = this.#wholeRun(stdout?.bytes);
     if (this.#passed === undefined && stdout?.whole === undefined) throw await this.#notWhole(stdout);
-  }
-
-  async #copyFiles(): Promise<void> {
-    const ending = new AbortController();
-    const end = (): void => ending.abort();
-    this.handle.outcome.then(end, end);
-    const reader = new OutputReader(this.#folder, this.handle.jobId);
-    try {
-      for (;;) {
-        const isLast = ending.signal.aborted;
-        for (const part of reader.read()) await this.#show(part);
-        if (isLast) return;
-        await wait(POLL_MS, undefined, { signal: ending.signal }).catch(() => undefined);
-      }
-    } finally {
-      reader.close();
-    }
   }
 
   async #show(part: OutputPart): Promise<void> {

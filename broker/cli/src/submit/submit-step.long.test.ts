@@ -1,7 +1,6 @@
 /** `--step` and plain waits in scripts that run as jobs of a real host. */
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { jobFile } from '@reelhost/daemon/contracts/local-run';
 import { repositoryRoot, requires, until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { User } from '../../tests/user.js';
@@ -286,7 +285,7 @@ describe('a step', { timeout: 240_000 }, () => {
     user.write('source', 'sine=d=0.1');
     const id = await queue('reelhost run --step measure -- ffmpeg -f lavfi -i $(cat source) -f null -; exit 1');
     await end(id);
-    rmSync(jobFile(path('home/state'), (await user.job(id)).steps[0].id, 'log'));
+    rmSync(path(`home/state/output/${(await user.job(id)).steps[0].id}`), { recursive: true });
     expect((await again(id)).error.message).toContain('step "measure" has succeeded, but its log is no longer kept');
     user.write('source', 'sine=d=0.2');
     expect((await again(id)).error.message).toContain('argument 4 was "sine=d=0.1" and is now "sine=d=0.2"');

@@ -104,8 +104,7 @@ export function submitTask(
       printNotice(`warning: ${warning}\nIts jobs wait for one; "reelhost cancel ID" ends them.`);
     if (wholeOfQueue(options.queue ?? '') !== undefined) printNotice(PART_WARNING);
     if (jobs.length < inputs.length) printNotice(describeRest(inputs, jobs));
-    if (options.follow === true && jobs[0] !== undefined)
-      return followSubmitted(client, jobs[0].handle, task, interrupt);
+    if (options.follow === true && jobs[0] !== undefined) return followSubmitted(client, jobs[0].handle, interrupt);
     if (wait && failure === undefined)
       return follow(client, jobs, { asRecords: json || isBatch, interrupt, cancels: true });
     if (wait)

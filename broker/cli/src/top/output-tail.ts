@@ -1,6 +1,4 @@
 /** Follows the end of a job's output, in bounded memory and with bounded work per poll. */
-import { closeSync, openSync, readSync, statSync } from 'node:fs';
-import { jobFile } from '@reelhost/daemon/contracts/local-run';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { type OutputPart, OutputReader } from '@reelhost/daemon/output/reader';
 import { isJobId } from '@reelhost/protocol';
@@ -20,16 +18,14 @@ export class OutputTail {
   #text = '';
 
   constructor(
-    private readonly stateDir: string,
+    stateDir: string,
     readonly id: string,
   ) {
     if (isJobId(id)) this.#reader = new OutputReader(outputDirOf(stateDir), id, 0);
     this.#reader?.skipToLastLines(TAIL_LINES);
   }
 
-  /**
-   * Returns the end of both streams in the order written, or of ffmpeg's log for an encode. Empty if nothing is kept.
-   */
+  /** Returns the end of both streams in the order written. Empty if nothing is kept. */
   read(): string {
     if (this.#reader === undefined) return '';
     let isChanged = false;
@@ -41,7 +37,7 @@ export class OutputTail {
       isChanged ||= next.done !== true;
     }
     if (isChanged) this.#text = this.#tail().toString();
-    return this.#text || fileTail(jobFile(this.stateDir, this.id, 'log'));
+    return this.#text;
   }
 
   close(): void {
@@ -62,17 +58,5 @@ export class OutputTail {
     const tail = Buffer.concat(this.#chunks).subarray(-TAIL_BYTES);
     [this.#chunks, this.#bytes] = [[tail], tail.length];
     return tail;
-  }
-}
-
-function fileTail(path: string): string {
-  const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
-  if (size === 0) return '';
-  const fd = openSync(path, 'r');
-  try {
-    const tail = Buffer.allocUnsafe(Math.min(size, TAIL_BYTES));
-    return tail.toString('utf8', 0, readSync(fd, tail, 0, tail.length, size - tail.length));
-  } finally {
-    closeSync(fd);
   }
 }

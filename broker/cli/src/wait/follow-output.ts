@@ -63,10 +63,9 @@ export async function followJob(word: string | undefined, options: FollowJobOpti
 export async function followSubmitted(
   client: BrokerClient,
   handle: JobHandle,
-  task: string,
   interrupt: AbortSignal,
 ): Promise<number> {
-  const output = new OutputFollower(requireStateDir(client), { id: handle.jobId, task }, 'Ctrl-C cancels');
+  const output = new OutputFollower(requireStateDir(client), { id: handle.jobId }, 'Ctrl-C cancels');
   return followLive(client, handle, output, { interrupt, cancels: true }).finally(() => output.stop());
 }
 
@@ -95,10 +94,10 @@ async function lookUp(
     const hint = `for its progress, see: reelhost jobs ${shortId(entry)}`;
     throw new CommandError(ExitCode.usage, `cannot follow ${shortId(entry)}: ${why}; ${hint}`);
   }
-  const { task, state, attempt, completedAt } = await client.status(id);
+  const { state, attempt, completedAt } = await client.status(id);
   const isWaiting = completedAt === null && state !== 'executing';
   const since = isWaiting ? Date.now() : Date.parse(startedAt ?? '') || 0;
-  const job = isAll ? { id, task } : { id, task, attempt: attempt + Number(isWaiting), since };
+  const job = isAll ? { id } : { id, attempt: attempt + Number(isWaiting), since };
   const stateDir = requireStateDir(client);
   if (completedAt === null) requireOutput(client);
   else requireOwner(stateDir);

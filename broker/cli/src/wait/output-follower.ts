@@ -4,11 +4,10 @@
  * so output does not pile up in memory if the receiving program is slow. The job does not wait for the follower.
  */
 
-import { createReadStream, existsSync, fstatSync } from 'node:fs';
-import { setImmediate as nextRound, setTimeout as wait } from 'node:timers/promises';
-import { jobFile, LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run';
+import { fstatSync } from 'node:fs';
+import { setImmediate as nextRound } from 'node:timers/promises';
 import { type OutputStream, outputDirOf, outputRemovedAt } from '@reelhost/daemon/output/pieces';
-import { LineTail, type OutputPart, OutputReader } from '@reelhost/daemon/output/reader';
+import { EARLIER_LINES, LineTail, type OutputPart, OutputReader } from '@reelhost/daemon/output/reader';
 import type { ReportedFacts } from '@reelhost/protocol/internal';
 import type { JobOutcome } from '@reelhost/sdk';
 import { shortId } from '../client/jobs/job-ids.js';
@@ -16,18 +15,15 @@ import { fieldsOf, textOf } from '../core/json-fields.js';
 import { ExitCode } from '../exit-codes.js';
 import { readJobLog } from '../logs/job-log.js';
 import { gapText } from '../logs/job-output.js';
-import { LogFollower } from '../run/log-follower.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { canRedraw, printNotice } from '../terminal/terminal.js';
 
-const POLL_MS = 50;
 const LINE_FEED = 10;
 /** How long pending writes may delay the exit of this process if their reader has stopped reading. */
 const LAST_WRITE_MS = 500;
 
 export interface OutputJob {
   readonly id: string;
-  readonly task: string;
   /**
    * The earliest attempt whose output is wanted. The output begins with the job's latest run, or with its next run if
    * the latest belongs to an earlier attempt. If `attempt` is undefined, the output begins with the job's first run.
@@ -80,9 +76,8 @@ class EarlyLine extends ProgressLine {
 export class OutputFollower {
   readonly line: EarlyLine;
   readonly #reader: OutputReader;
-  readonly #ffmpegLog: LogFollower | undefined;
-  readonly #ending = new AbortController();
   readonly #copied: Promise<void>;
+  #end = (): void => undefined;
   #attempt: number | undefined;
   #isStopped = false;
   #isInLine = false;
@@ -97,8 +92,6 @@ export class OutputFollower {
     this.line = new EarlyLine(shortId(job), hint, (text) => this.#note(text));
     this.#reader = new OutputReader(outputDirOf(stateDir), job.id, job.attempt);
     if (job.lines !== undefined) this.#reader.skipToLastLines(job.lines);
-    if (job.task === LOCAL_RUN_TASK)
-      this.#ffmpegLog = new LogFollower(jobFile(stateDir, job.id, 'log'), this.line, job.lines);
     this.#copied = this.#copy();
     // Avoid an unhandled rejection. `finish` throws the error.
     this.#copied.catch(() => undefined);
@@ -111,44 +104,34 @@ export class OutputFollower {
 
   /** Shows the remaining output. Call this after the job has ended. */
   async finish(outcome: JobOutcome): Promise<void> {
-    this.#ending.abort();
+    this.#end();
     await this.#copied;
-    const hasLog = await this.#ffmpegLog?.drain();
     this.line.end();
-    const { id, since = 0, lines } = this.job;
-    const saved = jobFile(this.stateDir, id, 'stdout');
-    // Skip ffmpeg's saved standard output if only the last lines were requested, because it is media and not text.
-    if (lines === undefined && existsSync(saved))
-      for await (const bytes of createReadStream(saved)) await this.#write('stdout', bytes);
+    const { id, since = 0 } = this.job;
     if ((outputRemovedAt(outputDirOf(this.stateDir), id) ?? -1) >= since)
       this.#gap(
         `the output of ${shortId(this.job)} was removed, by "reelhost remove" or to keep all output within max_output_total_bytes`,
       );
-    else if (this.#attempt === undefined && hasLog !== true) await this.#showRemains(outcome);
+    else if (this.#attempt === undefined) await this.#showRemains(outcome);
     if (outcome.state !== 'completed') this.#endLine();
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.#ending.abort();
+    this.#end();
     if (process.stdout.writableLength + process.stderr.writableLength > 0)
       setTimeout(() => process.exit(), LAST_WRITE_MS).unref();
   }
 
   async #copy(): Promise<void> {
-    const { signal } = this.#ending;
+    const ended = new Promise<void>((resolve) => {
+      this.#end = resolve;
+    });
     if (this.#reader.skipsRuns)
       this.#note(`earlier attempts are left out; see: reelhost follow ${shortId(this.job)} --all`);
-    try {
-      for (let isLast = false; !isLast; await wait(POLL_MS, undefined, { signal }).catch(() => undefined)) {
-        isLast = signal.aborted;
-        for (const part of this.#reader.read()) {
-          if (this.#isStopped) return;
-          await this.#show(part);
-        }
-      }
-    } finally {
-      this.#reader.close();
+    for await (const part of this.#reader.follow(ended)) {
+      if (this.#isStopped) return;
+      await this.#show(part);
     }
   }
 
@@ -171,7 +154,8 @@ export class OutputFollower {
     const [stdout, stderr] = hasProgram
       ? [textOf(fields['stdout']), textOf(fields['stderrTail']) ?? textOf(fields['stderr'])]
       : ['', lines.map(({ msg }) => `${msg}\n`).join('')];
-    if (fields['stdoutTruncated'] === true || fields['stdoutNotUtf8'] === true) this.#hasGap = true;
+    this.#hasGap ||= fields['stdoutTruncated'] === true || fields['stdoutNotUtf8'] === true;
+    this.#hasGap ||= stderr?.startsWith(EARLIER_LINES) === true;
     if (!stdout && !stderr) return;
     const why = textOf(fields['outputNotKept']);
     this.#note(

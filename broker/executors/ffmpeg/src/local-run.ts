@@ -38,6 +38,7 @@ import { onThisHost } from './chunked/host-runner.js';
 import { EXIT_OPTIONS } from './core/argv/command-line.js';
 import { releaseOf } from './core/argv/version.js';
 import { isDiskFull } from './core/disk-full.js';
+import { openOutput } from './local/command-log.js';
 import { areComplete, giveNames } from './local/delivery.js';
 import { FoundInput } from './local/found-input.js';
 import { deliver, listed } from './local/job-outputs.js';
@@ -75,7 +76,7 @@ export async function runLocally(context: LocalContext, services: MediaServices)
     throw new TaskError('not_local', 'only the user of this executor can submit this task, with "reelhost run"');
   }
   return await turns
-    .run(context.jobId, () => runJob({ order, stateDir, context, services }))
+    .run(context.jobId, () => runJob({ order, stateDir, context, services, output: openOutput(stateDir, context) }))
     .catch((error: unknown) => {
       const notice = recordingNotice(stateDir, context.jobId);
       if (notice !== undefined && error instanceof Error) error.message += `; ${notice}`;
@@ -240,7 +241,7 @@ async function encode(coordinator: Coordinator, command: PreparedCommand, checkI
     {
       run: () => runOwnCommand(job, command),
       async validate({ log, ...end }) {
-        coordinator.log.write(Buffer.from(log));
+        coordinator.log(log);
         return { ...end, report: { notices: otherProgram(job.order, job.services.programs) } };
       },
     },

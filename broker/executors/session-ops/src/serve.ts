@@ -69,7 +69,7 @@ export interface SessionExecutor<Own extends object = object, Table extends Opti
  * socket can submit a job.
  */
 export type LocalContext = Pick<TaskContext, 'jobId' | 'terms' | 'signal' | 'progress'> &
-  Partial<Pick<TaskContext, 'attempt' | 'timeoutMs'>>;
+  Partial<Pick<TaskContext, 'executionId' | 'attempt' | 'timeoutMs'>>;
 
 /** What `open` receives. */
 export interface ExecutorHost<Table extends OptionTable = OptionTable> {
@@ -287,10 +287,10 @@ function localDefinition<Own extends object>(
   return {
     idempotent: true,
     handler: (_args, context) => {
-      const { jobId, attempt, terms, signal, timeoutMs } = context;
+      const { jobId, executionId, attempt, terms, signal, timeoutMs } = context;
       const progress = holdAware(context.progress.bind(context));
       const own = withStepRules(services, context);
-      const localContext = { jobId, attempt, terms, signal, timeoutMs, progress };
+      const localContext = { jobId, executionId, attempt, terms, signal, timeoutMs, progress };
       return logged({}, context, services, log, () => local.run(localContext, own));
     },
   };

@@ -197,6 +197,15 @@ export function jobFile(
   return join(stateDir, FOLDER, `${jobId}.${kind}`);
 }
 
+/** Lists the names in the orders' folder. A name is a job's id, a dot and a kind, but a folder of pipes has no kind. */
+export function listJobFiles(stateDir: string): { name: string; id: string; kind: string }[] {
+  const names = existsSync(join(stateDir, FOLDER)) ? readdirSync(join(stateDir, FOLDER)) : [];
+  return names.map((name) => {
+    const [id = '', ...rest] = name.split('.');
+    return { name, id, kind: rest.join('.') };
+  });
+}
+
 /** Keeps the order of a job that runs for days from expiring. */
 export function renewLocalOrder(stateDir: string, jobId: string): void {
   const paths = ['json', 'token', 'steps'].map((kind) => join(stateDir, FOLDER, `${jobId}.${kind}`));

@@ -1,5 +1,6 @@
 /** Reads a job's output while it is written or afterwards. It takes no lock, so it never holds up the writer. */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { setTimeout as wait } from 'node:timers/promises';
 import {
   comparePieces,
   type GapReason,
@@ -19,8 +20,12 @@ export type OutputPart =
   /** A run begins. */
   | { readonly kind: 'run'; readonly run: number; readonly attempt: number };
 
+/** How a log in a job's result begins if it holds only the end of the job's standard error. */
+export const EARLIER_LINES = '[earlier lines are in';
+
 const READ_BYTES = 1_048_576;
 const LINE_FEED = 10;
+const POLL_MS = 50;
 
 /** The output of the job's last run, as far as it is written. */
 export function* readOutput(outputDir: string, jobId: string): Generator<OutputPart> {
@@ -95,6 +100,22 @@ export class OutputReader {
       // List the pieces again, because the consumer may have taken a long time.
       const next = this.#next();
       if (next !== undefined) yield* this.#enter(next);
+    }
+  }
+
+  /** Yields the output as it is written, and the rest of it once `ended` has settled. It then closes this reader. */
+  async *follow(ended: Promise<unknown>): AsyncGenerator<OutputPart> {
+    const ending = new AbortController();
+    const end = (): void => ending.abort();
+    ended.then(end, end);
+    try {
+      while (!ending.signal.aborted) {
+        yield* this.read();
+        await wait(POLL_MS, undefined, { signal: ending.signal }).catch(() => undefined);
+      }
+      yield* this.read();
+    } finally {
+      this.close();
     }
   }
 

@@ -135,8 +135,16 @@ export class OutputWriter {
   }
 
   /** Makes a step's standard output survive a power cut. A failure becomes the {@link problem}. */
-  async flushValue(): Promise<void> {
-    const pieces = this.#kept.filter(({ isValue }) => isValue);
+  flushValue(): Promise<void> {
+    return this.#flush(this.#kept.filter(({ isValue }) => isValue));
+  }
+
+  /** Like {@link flushValue}, for all output of this run. */
+  flush(): Promise<void> {
+    return this.#flush(this.#kept.filter(({ piece }) => piece.run === this.#run?.run));
+  }
+
+  async #flush(pieces: readonly Kept[]): Promise<void> {
     if (pieces.length === 0) return;
     try {
       for (const { piece } of pieces) await flushFile(pathOf(this.#folder, piece));

@@ -12,7 +12,6 @@ import { jobFile, type LocalRunOrder, markOf } from '@reelhost/daemon/contracts/
 import { isDiskError, pathExists } from '@reelhost/daemon/fs/disk-errors';
 import { fullDiskCode } from '@reelhost/protocol/internal';
 import { BrokerError, type JsonObject, TaskError } from '@reelhost/sdk';
-import { Spool } from '../local/command-log.js';
 import { asDiskFailure } from '../local/disk-failures.js';
 import { JobDisks } from '../local/job-disks.js';
 import { realPath } from '../local/local-names.js';
@@ -46,8 +45,6 @@ export class Coordinator {
   readonly disks: JobDisks;
   /** The notices for the job's result. */
   readonly notices: JsonObject[] = [];
-  /** The job's log, which `reelhost run` prints as it grows. */
-  readonly log: Spool;
   readonly memoryWait: MemoryWait;
   #isOpen = false;
 
@@ -57,7 +54,6 @@ export class Coordinator {
     this.disks = new JobDisks(job.context.signal);
     this.memoryWait = new MemoryWait(job);
     this.modes = new Modes(this.reporter, this.disks, () => this.memoryWait.delegate());
-    this.log = new Spool(jobFile(job.stateDir, job.context.jobId, 'log'));
   }
 
   /** Runs the whole job and cleans up after it, whether or not the job has chunks. */
@@ -113,6 +109,11 @@ export class Coordinator {
       this.modes.whileBusy(() => this.disks.wait([cwd]).then(() => ffprobe(argv, onStdout)), run.signal);
   }
 
+  /** Adds text to the job's standard error. */
+  log(text: string): void {
+    this.job.output?.write('stderr', Buffer.from(text));
+  }
+
   /** Adds the notice that says why the job is not split into chunks. */
   inOnePiece(why: string): void {
     this.#note('one_piece', `encoding in one piece: ${why}`);
@@ -154,7 +155,7 @@ export class Coordinator {
 
   #note(code: string, message: string): void {
     this.notices.push({ code, message });
-    this.log.write(Buffer.from(`note: ${message}\n`));
+    this.log(`note: ${message}\n`);
   }
 
   /**

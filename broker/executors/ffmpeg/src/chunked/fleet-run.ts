@@ -2,6 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { StepKind } from '@reelhost/chunked/internal';
@@ -30,7 +31,6 @@ import { CONTACT, discardEncode, withFolderCheck } from '@reelhost/engine/intern
 import { MediaError } from '@reelhost/media';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { onlyHolds } from '@reelhost/session-ops/process/work-hold';
-import { Spool } from '../local/command-log.js';
 import { isExcusedStep } from '../local/disk-failures.js';
 import { realPath } from '../local/local-names.js';
 import { requireOutFolder } from '../local/out-folder.js';
@@ -97,7 +97,7 @@ export async function runOnFleet(fleet: FleetJob): Promise<PresetEnd> {
   await coordinator.modes.deliver(run.signal);
   fleet.checkInput();
   await outputs.handOver(result);
-  coordinator.log.write(Buffer.from(result.log));
+  coordinator.log(result.log);
   const report = { ...reportOf(result.notices), ...(result.chunks > 1 && { chunks: result.chunks }) };
   return { exitCode: 0, stderrTail: result.log, durationMs: Math.round(performance.now() - startedAt), report };
 }
@@ -154,7 +154,7 @@ async function encodeWithRetries(
       // If an upload could not read its local file, fail with that disk error, because the store is not at fault. The
       // engine client has already retried the upload as it does in an outage, for about eight minutes.
       if (error instanceof StoreFailed && isDiskError(error.cause)) throw error.cause;
-      if (error instanceof ProgramFailed && 'argv' in request) fleet.coordinator.log.write(Buffer.from(error.output));
+      if (error instanceof ProgramFailed && 'argv' in request) fleet.coordinator.log(error.output);
       const hasWorked = hasReachedRunner(workplace) || (contact.outage !== undefined && contact.isKnown);
       if (!isOutage(error) || !hasWorked) throw asTaskError(error);
       showWait(fleet.coordinator, error.message);
@@ -220,11 +220,11 @@ function optionsOf(fleet: FleetJob, workplace: Workplace): EncodeOptions {
     },
     onEvent(event) {
       modes.delegate();
-      if (event.type === 'warning') coordinator.log.write(Buffer.from(`warning: ${event.why}\n`));
+      if (event.type === 'warning') coordinator.log(`warning: ${event.why}\n`);
       if (event.type !== 'opened') return;
       reporter.waitingForFleet = undefined;
       renewLocalOrder(job.stateDir, jobId);
-      new Spool(join(workplace.folder, REACHED)).write(Buffer.from('\n'));
+      writeFile(join(workplace.folder, REACHED), '').catch(() => undefined);
     },
   };
 }
@@ -237,7 +237,10 @@ async function runAtOnce(
   const progress = onlyHolds(job.context.progress);
   const context = { ...job.context, jobId: randomBytes(16).toString('hex'), signal, progress };
   try {
-    return { exitCode: 0, stderrTail: String((await runHere({ ...job, order, context }))['stderrTail']) };
+    return {
+      exitCode: 0,
+      stderrTail: String((await runHere({ ...job, order, context, output: undefined }))['stderrTail']),
+    };
   } catch (error) {
     if (!(error instanceof TaskError)) throw error;
     const stderrTail = String(error.details?.['stderrTail']);

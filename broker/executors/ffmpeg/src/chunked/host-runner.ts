@@ -28,10 +28,10 @@ import {
   type StepKind,
 } from '@reelhost/chunked/internal';
 import { expectSuccess, type PipelineRunner } from '@reelhost/chunked/pipeline';
+import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import type { Plan } from '@reelhost/media';
 import type { JsonObject } from '@reelhost/sdk';
 import { hostRoom } from '@reelhost/session-ops/session/disk-usage';
-import { Spool } from '../local/command-log.js';
 import { allowsDamage } from '../local/disk-failures.js';
 import type { PreparedCommand } from '../local/own-command.js';
 import { type OnePass, type PresetChunks, type PresetEnd, reportOf } from '../local/preset-run.js';
@@ -117,12 +117,12 @@ class HostRunner implements EncodeRunner<PresetEnd> {
   }
 
   async ffmpeg(kind: StepKind, argv: readonly string[], signal: AbortSignal | undefined): Promise<StepEnd> {
-    const { steps, job, log } = this.coordinator;
+    const { steps, job } = this.coordinator;
     const end = await steps.run(this.#workplace.orderOf(argv), signal ?? job.context.signal);
     if (kind === 'audio' && job.order.preset === undefined) {
       const { options } = readCommand(job.order.argv);
       if (options.some(({ name, value }) => name === 'filter' && MEASURING.test(value)))
-        log.write(Buffer.from(end.stderrTail));
+        this.coordinator.log(end.stderrTail);
     }
     return end;
   }
@@ -169,9 +169,7 @@ class HostRunner implements EncodeRunner<PresetEnd> {
       await coordinator.discard();
       this.#opened = undefined;
       if (coordinator.modes.hasSlot || fallback.recipe === undefined) return await onePass.run();
-      const record = new Spool(this.#fallbackFile);
-      record.write(Buffer.from(fallback.reason));
-      await record.flush();
+      writeWhole(this.#fallbackFile, fallback.reason);
     }
     const output = join(this.#workplace.folder, `whole${extname(this.#output)}`);
     const end = await this.#inOneStep(fallback.recipe, output);

@@ -18,6 +18,8 @@ import {
   renewLocalOrder,
   writeLocalOrder,
 } from '@reelhost/daemon/contracts/local-run';
+import { outputDirOf } from '@reelhost/daemon/output/pieces';
+import { EARLIER_LINES, readOutput } from '@reelhost/daemon/output/reader';
 import { isInterruptedStep } from '@reelhost/protocol/internal';
 import {
   BrokerClient,
@@ -89,9 +91,10 @@ export class StepJobs {
       const handle = await this.#enqueue(id, { ...order, step }, signal);
       const outcome = await this.#follow(handle, signal, onProgress);
       if (handle.job !== undefined) throwIfCrashing(outcome);
-      const logFile = jobFile(stateDir, id, 'log');
-      const stderrTail = existsSync(logFile) ? readFileSync(logFile, 'utf8') : '';
+      const { stderrTail, isWhole } = logOf(stateDir, id, outcome);
       const isOld = handle.job?.completedAt !== null;
+      // Repeat an earlier part whose log is no longer whole, because the missing lines may have reported damage.
+      if (isOld && !isWhole) continue;
       if (outcome.state === 'completed' && isIntact(outcome.result)) {
         if (!FULL.test(stderrTail)) return { exitCode: 0, stderrTail };
         rmSync(order.argv.at(-1) ?? '', { force: true });
@@ -243,6 +246,18 @@ function throwIfCrashing(outcome: JobOutcome): void {
   if (outcome.state === 'completed' || outcome.error.type !== 'interrupted_too_often') return;
   const message = 'the host or its executor crashed too often during one part, perhaps because memory ran out';
   throw new TaskError(outcome.error.type, message, { final: true });
+}
+
+/** Reads a part's log. If the job's output is lost or has a gap, the end of the log comes from its outcome. */
+function logOf(stateDir: string, id: string, outcome: JobOutcome): { stderrTail: string; isWhole: boolean } {
+  const parts = [...readOutput(outputDirOf(stateDir), id)];
+  const lines = parts.flatMap((part) => (part.kind === 'bytes' && part.stream === 'stderr' ? [part.bytes] : []));
+  const stored = Buffer.concat(lines).toString();
+  if (stored !== '' && !parts.some(({ kind }) => kind === 'gap')) return { stderrTail: stored, isWhole: true };
+  const fields = (outcome.state === 'completed' ? outcome.result : outcome.error.details) as JsonObject | undefined;
+  const tail = String(fields?.['stderrTail'] ?? '');
+  const isWhole = !tail.startsWith(EARLIER_LINES);
+  return { stderrTail: isWhole ? tail : `${stored}\n${tail}`, isWhole };
 }
 
 function isIntact(result: unknown): boolean {

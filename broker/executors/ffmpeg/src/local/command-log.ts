@@ -1,48 +1,19 @@
-/**
- * Saves what a user's ffmpeg command prints in a file, so that the job does not depend on a terminal. `reelhost run`
- * prints that file as it grows.
- */
+/** Stores what a user's ffmpeg command prints as the job's output, so that the job does not depend on a terminal. */
 
-import { appendFileSync } from 'node:fs';
-import { dirname } from 'node:path';
-import { flushFile, flushFolder } from '@reelhost/daemon/platform/flush';
+import { outputDirOf } from '@reelhost/daemon/output/pieces';
+import { OutputWriter } from '@reelhost/daemon/output/writer';
 import { damageIn } from '@reelhost/media';
+import type { LocalContext } from '@reelhost/session-ops/serve';
 import { withTypedNames } from './names.js';
 
-/** The maximum that one job saves of one stream. */
-export const MAX_SPOOL_BYTES = 256 * 1024 * 1024;
 const MAX_LINE_BYTES = 65_536;
 
-/**
- * An append-only file, created by its first write. Once it would exceed MAX_SPOOL_BYTES, or a write fails as on a full
- * disk, `isCut` is set and further data is dropped, so that the job can continue.
- */
-export class Spool {
-  bytes = 0;
-  isCut = false;
-
-  constructor(readonly path: string) {}
-
-  write(chunk: Buffer): void {
-    this.bytes += chunk.length;
-    this.isCut ||= this.bytes > MAX_SPOOL_BYTES;
-    if (this.isCut || chunk.length === 0) return;
-    try {
-      appendFileSync(this.path, chunk, { mode: 0o600 });
-    } catch {
-      this.isCut = true;
-    }
-  }
-
-  async flush(): Promise<void> {
-    if (this.bytes === 0) return;
-    try {
-      await Promise.all([flushFile(this.path), flushFolder(dirname(this.path))]);
-    } catch (error) {
-      // A missing file is no loss, because `reelhost run` removes a log that it has printed.
-      this.isCut ||= (error as NodeJS.ErrnoException).code !== 'ENOENT';
-    }
-  }
+/** Returns the writer of this execution's output, or undefined if the broker keeps none. */
+export function openOutput(stateDir: string, context: LocalContext): OutputWriter | undefined {
+  const { jobId, executionId, attempt = 1 } = context;
+  const { maxOutputBytes, hostReserveBytes } = context.terms;
+  if (executionId === undefined || maxOutputBytes === undefined) return undefined;
+  return new OutputWriter(outputDirOf(stateDir), { jobId, executionId, attempt }, { maxOutputBytes, hostReserveBytes });
 }
 
 /**
@@ -52,11 +23,12 @@ export class Spool {
 export class CommandLog {
   /** The first line about damaged input. */
   damage: string | undefined;
+  bytes = 0;
   readonly #names: { typed: Map<string, string> };
   #rest = '';
 
   constructor(
-    readonly spool: Spool,
+    private readonly output: OutputWriter | undefined,
     typed: ReadonlyMap<string, string>,
   ) {
     const bytes = (text: string): string => Buffer.from(text).toString('latin1');
@@ -76,7 +48,8 @@ export class CommandLog {
 
   #write(text: string): void {
     const lines = Buffer.from(withTypedNames(text, this.#names), 'latin1');
-    this.spool.write(lines);
+    this.bytes += lines.length;
+    this.output?.write('stderr', lines);
     this.damage ??= damageIn(lines.toString());
   }
 }

@@ -4,9 +4,11 @@
  * a pipe would. ffmpeg writes its progress to a separate file descriptor.
  */
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { appendFileSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
-import { jobFile, type LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
+import type { LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
+import { EARLIER_LINES } from '@reelhost/daemon/output/reader';
+import type { OutputWriter } from '@reelhost/daemon/output/writer';
 import { hasProcessEnded } from '@reelhost/daemon/platform/processes';
 import { failureReason } from '@reelhost/media';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
@@ -23,7 +25,7 @@ import { followFfmpeg, STDERR_TAIL_BYTES } from '../ops/media-ops.js';
 import { withRebuiltArgv } from '../ops/rebuilt-argv.js';
 import type { MediaServices } from '../ops/services.js';
 import type { ShownFile } from '../sandbox/sandbox.js';
-import { CommandLog, Spool } from './command-log.js';
+import { CommandLog } from './command-log.js';
 import { executeChecked } from './disk-failures.js';
 import { throwIfStoppedEarly } from './early-stop.js';
 import { withLinkedInputs } from './linked-inputs.js';
@@ -41,6 +43,8 @@ export interface LocalJob {
   readonly stateDir: string;
   readonly context: LocalContext;
   readonly services: MediaServices;
+  /** Undefined for a part that runs inside its coordinator, and so is no job of the broker. */
+  readonly output: OutputWriter | undefined;
 }
 
 /** A validated command in its work folder. */
@@ -58,7 +62,7 @@ type Sinks = Required<Pick<ChildRequest, 'onStdout' | 'onStderr' | 'stdio'>> & P
 interface Launch {
   readonly meter: ReturnType<typeof followFfmpeg>;
   readonly typed?: ReadonlyMap<string, string>;
-  readonly progressFile?: Spool | undefined;
+  readonly progressFile?: string | undefined;
   readonly notices?: readonly JsonObject[];
   start(sinks: Sinks): Promise<ProgramEnd>;
 }
@@ -80,8 +84,8 @@ export async function runOwnCommand(job: LocalJob, command: PreparedCommand): Pr
   const target = global.findLast(({ name }) => name === 'progress')?.words[1];
   const isStreamed = target !== undefined && STREAM_OUTPUTS.has(target);
   // Write a progress file directly to its final path, because another program reads it while ffmpeg runs.
-  const progressFile = target === undefined || isStreamed ? undefined : new Spool(realPath(renamed.names, target));
-  if (progressFile !== undefined) withUmask(order.umask, () => writeFileSync(progressFile.path, ''));
+  const progressFile = target === undefined || isStreamed ? undefined : realPath(renamed.names, target);
+  if (progressFile !== undefined) withUmask(order.umask, () => writeFileSync(progressFile, ''));
   const additions = {
     progress: !isStreamed && PROGRESS,
     vaapiDevice: devices?.vaapiDevice,
@@ -172,26 +176,30 @@ function variablesOf({ order, services: { programs } }: LocalJob): Readonly<Reco
   return { ...userVariables(order.variables, programs.ffmpeg), ...programs.wrappers?.ffmpeg?.variables };
 }
 
-async function attend({ order, stateDir, context, services }: LocalJob, launch: Launch): Promise<CommandEnd> {
+async function attend({ order, context, services, output }: LocalJob, launch: Launch): Promise<CommandEnd> {
   const { meter, progressFile } = launch;
   const { pipes } = order;
-  const log = new CommandLog(new Spool(jobFile(stateDir, context.jobId, 'log')), launch.typed ?? new Map());
-  const unread = new Spool(jobFile(stateDir, context.jobId, 'stdout'));
+  const log = new CommandLog(output, launch.typed ?? new Map());
+  const follow = `reelhost follow ${context.jobId.slice(0, 8)}`;
   let stdin: Socket | undefined;
   let stdout: Socket | undefined;
   try {
     stdin = await openPipe(pipes?.stdin);
     stdout = await openPipe(pipes?.stdout);
     let hasProgress = false;
+    let hasStdout = false;
     const onProgress = (chunk: Buffer): void => {
       hasProgress = true;
       meter.onStdout(chunk);
-      progressFile?.write(chunk);
+      if (progressFile !== undefined) appendProgress(progressFile, chunk);
     };
     const { exitCode, durationMs } = await launch.start({
       stdio: { stdin, stdout, onProgress },
       onStarted: meter.onStarted,
-      onStdout: (chunk) => unread.write(chunk),
+      onStdout(chunk) {
+        hasStdout = true;
+        output?.write('stdout', chunk);
+      },
       onStderr(chunk) {
         meter.onStderr(chunk);
         log.feed(chunk);
@@ -201,10 +209,14 @@ async function attend({ order, stateDir, context, services }: LocalJob, launch: 
     // Fail if the `reelhost run` that fed standard input has died, because ffmpeg takes that for the end of the input.
     if (pipes?.stdin !== undefined && hasProcessEnded(pipes.pid, pipes.mark)) throw streamLost();
     // Flush the saved output, because the job's result points to it, and a chunked encode checks each part's log.
-    await Promise.all([log.spool.flush(), unread.flush()]);
-    const isLong = log.spool.bytes > STDERR_TAIL_BYTES;
-    const pointer = isLong ? `[earlier lines are in ${log.spool.path}, unless "reelhost run" showed them]\n` : '';
-    const notices = [...(launch.notices ?? []), ...otherProgram(order, services.programs), ...noticesOf(log, unread)];
+    await output?.flush();
+    const pointer = log.bytes > STDERR_TAIL_BYTES ? `${EARLIER_LINES} the job's output; see: ${follow}]\n` : '';
+    const notices = [...(launch.notices ?? []), ...otherProgram(order, services.programs)];
+    const notice = (code: string, message: string): unknown => notices.push({ code, message });
+    if (log.damage !== undefined)
+      notice('ffmpeg_errors', `ffmpeg reported errors: ${failureReason(log.damage) ?? log.damage}`);
+    if (output?.problem !== undefined) notice('log_cut', `a part of ffmpeg's log is not kept: ${output.problem}`);
+    if (hasStdout) notice('stdout_saved', `ffmpeg has written to standard output; to get that, run: ${follow} > FILE`);
     return { exitCode, durationMs, stderrTail: pointer + meter.end(exitCode), report: { notices } };
   } finally {
     log.end();
@@ -213,16 +225,12 @@ async function attend({ order, stateDir, context, services }: LocalJob, launch: 
   }
 }
 
-function noticesOf({ damage, spool }: CommandLog, unread: Spool): JsonObject[] {
-  const notices: JsonObject[] = [];
-  if (damage !== undefined)
-    notices.push({ code: 'ffmpeg_errors', message: `ffmpeg reported errors: ${failureReason(damage) ?? damage}` });
-  if (spool.isCut) notices.push({ code: 'log_cut', message: 'the log was too long to keep; its end is missing' });
-  if (unread.bytes > 0) {
-    const part = unread.isCut ? 'the beginning of ' : '';
-    notices.push({ code: 'stdout_saved', message: `${part}ffmpeg's standard output is in ${unread.path}` });
+function appendProgress(path: string, chunk: Buffer): void {
+  try {
+    appendFileSync(path, chunk, { mode: 0o600 });
+  } catch {
+    // As in ffmpeg itself, a progress file that cannot be written does not fail the encode.
   }
-  return notices;
 }
 
 /**
