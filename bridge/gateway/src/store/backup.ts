@@ -6,6 +6,7 @@ import { takeStateFolder } from '@reelhost/daemon/fs/private-folder';
 import { temporaryName } from '@reelhost/daemon/fs/whole-file';
 import { flushFile, flushFolder, flushFolderSync } from '@reelhost/daemon/platform/flush';
 import Sqlite from 'better-sqlite3';
+import { repeatRevocations } from './revocations.js';
 import { SQLITE_FILE } from './sqlite.js';
 
 /** What a backup holds. */
@@ -32,8 +33,8 @@ export async function backUp(stateDir: string, file: string): Promise<BackupCont
 }
 
 /**
- * Replaces a stopped gateway's database with the backup in `file`. The previous database is moved into a new folder,
- * which is returned as `replaced`.
+ * Replaces a stopped gateway's database with the backup in `file`. The previous database's revocations are repeated,
+ * and it is moved into a new folder, which is returned as `replaced`.
  */
 export async function restore(
   stateDir: string,
@@ -42,14 +43,18 @@ export async function restore(
   BackupContents & {
     /** Where the previous database is now. Null if there was none. */
     replaced: string | null;
+    /** False if the revocations since the backup are not all known. */
+    keepsRevocations: boolean;
   }
 > {
   if (!existsSync(file)) throw new Error(`${file} does not exist`);
   takeStateFolder(stateDir);
   const target = join(stateDir, SQLITE_FILE);
   let replaced: string | null = null;
-  const contents = await copy(file, target, () => {
+  let keepsRevocations = false;
+  const contents = await copy(file, target, (partial) => {
     if (isInUse(target)) throw new Error(`a gateway is using ${stateDir}; stop it first`);
+    keepsRevocations = repeatRevocations(target, partial);
     // Move the write-ahead log away too, or SQLite would apply it to the restored file.
     for (const name of ['', '-wal', '-shm'].map((suffix) => SQLITE_FILE + suffix)) {
       if (!existsSync(join(stateDir, name))) continue;
@@ -58,18 +63,18 @@ export async function restore(
     }
     if (replaced !== null) for (const folder of [replaced, stateDir]) flushFolderSync(folder);
   });
-  return { ...contents, replaced };
+  return { ...contents, replaced, keepsRevocations };
 }
 
 /** Copies a database. The copy gets the name `target` only when it is complete and flushed. */
-async function copy(source: string, target: string, beforeRename?: () => void): Promise<BackupContents> {
+async function copy(source: string, target: string, beforeRename?: (partial: string) => void): Promise<BackupContents> {
   const partial = `${temporaryName(target)}.part`;
   writeFileSync(partial, '', { mode: 0o600, flag: 'wx' });
   try {
     reading(source, (database) => database.prepare('VACUUM INTO ?').run(partial));
     const contents = contentsOf(partial);
     await flushFile(partial);
-    beforeRename?.();
+    beforeRename?.(partial);
     await replaceFile(partial, target);
     await flushFolder(dirname(target));
     return contents;

@@ -26,14 +26,15 @@ export async function backup(path: string, { stateDir, json }: Options): Promise
 export async function restore(path: string, { stateDir, json }: Options): Promise<number> {
   const file = resolve(expandHome(path));
   const gateway = await import('@reelhost/gateway/main');
-  const restored = await gateway.restore(gatewayFolder(stateDir), file).catch(refuse);
+  const { keepsRevocations, ...restored } = await gateway.restore(gatewayFolder(stateDir), file).catch(refuse);
   const { jobs, devices, unfinishedJobs, replaced } = restored;
   if (json === true) printJson({ schema: 'reelhost.restore/1', file, ...restored });
   else {
     print(`Restored ${file} (jobs: ${jobs}, devices: ${devices}).`);
     if (replaced !== null) print(`The previous database is in ${replaced}.`);
   }
-  printNotice('! A host or sender that was revoked after the backup has access again: revoke it once more.');
+  if (!keepsRevocations)
+    printNotice('! A host or sender that was revoked after the backup has access again: revoke it once more.');
   printNotice('! A host or sender that joined after the backup must join again.');
   if (unfinishedJobs > 0) printNotice(`! Jobs that were unfinished at the backup (${unfinishedJobs}) may run again.`);
   return ExitCode.done;
