@@ -4,7 +4,8 @@ import { checkSettingsSize } from '@reelhost/daemon/fs/settings-file';
 import pg from 'pg';
 import { DatabaseAway } from './database.js';
 import { classify } from './postgres.js';
-import { dial } from './postgres-connection.js';
+import { dial, urlPerHost } from './postgres-connection.js';
+import { parameterProblem, parametersOf } from './postgres-url.js';
 
 const CERTIFICATE_FIX = 'name its CA in the URL: ?sslmode=verify-full&sslrootcert=FILE';
 const FIX_BY_CODE: Readonly<Record<string, string>> = {
@@ -19,7 +20,7 @@ const FIX_BY_CODE: Readonly<Record<string, string>> = {
  * Matches configuration errors, which a retry cannot fix although `pg` or a pooler reports them like a lost connection.
  */
 const SETUP_FAULT =
-  /certificate|password|authentication|no such (?:database|user)|startup parameter|support SSL|Invalid URL|, open '/i;
+  /certificate|password|authentication|no such (?:database|user)|startup parameter|support SSL|Invalid URL/i;
 
 /**
  * Refuses a connection pooler in transaction mode, and creates the schema if it is missing.
@@ -27,6 +28,7 @@ const SETUP_FAULT =
  */
 export async function checkPostgres(url: string, schema: string | undefined): Promise<void> {
   checkTlsFiles(url);
+  checkParameters(url);
   const clients: pg.Client[] = [];
   const connect = async (): Promise<pg.Client> => {
     const { client } = await dial(url);
@@ -57,10 +59,21 @@ export async function checkPostgres(url: string, schema: string | undefined): Pr
  * Rejects oversized TLS files, because `pg` would read them whatever their size. `pg` itself reports unreadable ones.
  */
 function checkTlsFiles(url: string): void {
-  const query = new URLSearchParams(/\?(.*)/s.exec(url)?.[1]);
+  const query = parametersOf(url);
   for (const file of ['sslrootcert', 'sslcert', 'sslkey'].flatMap((key) => query.getAll(key))) {
     if (existsSync(file)) checkSettingsSize(file, statSync(file).size);
   }
+}
+
+/** Refuses settings that `pg` would drop, before anything is sent to the server. */
+function checkParameters(url: string): void {
+  let problem: string | undefined;
+  try {
+    problem = parameterProblem(url, new pg.Client(urlPerHost(url)[0]));
+  } catch (cause) {
+    problem = (cause as Error).message;
+  }
+  if (problem !== undefined) throw new Error(`PostgreSQL: ${problem}`);
 }
 
 /** Whether each client keeps its own server process. A transaction pooler shares or switches the processes. */
