@@ -14,7 +14,6 @@ import { shellWord } from '@reelhost/protocol/internal';
  * @param bucketUrl the bucket that holds the files, if there is one
  */
 export function writeWorkerConfig(url: string, stateDir: string, caFile: string | undefined, bucketUrl?: string): void {
-  const isPlain = url.startsWith('http:');
   const stores =
     bucketUrl === undefined
       ? `[${JSON.stringify(url)}]   # the gateway serves the files itself`
@@ -26,7 +25,6 @@ export function writeWorkerConfig(url: string, stateDir: string, caFile: string 
     '[bridge]',
     `gateway = ${JSON.stringify(url.replace(/^http/, 'ws'))}`,
     ...(caFile === undefined ? [] : [`ca_file = ${JSON.stringify(caFile)}`]),
-    ...(isPlain ? ['insecure_dev = true          # ws: instead of wss:, to this computer only'] : []),
     'worker_name = "this-computer"',
     'pool_credential_file = "pool-credential"',
     '',

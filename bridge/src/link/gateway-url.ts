@@ -16,7 +16,7 @@ export function gatewayUrl(text: string, insecureDev: boolean, defaultPath: stri
   if (url.protocol === 'ws:' && !(insecureDev && isLoopback(url.hostname))) {
     throw new ConfigError(
       insecureDev
-        ? '--gateway: ws:// is allowed to this host only (127.0.0.1, ::1, localhost); use wss://'
+        ? '--gateway: ws:// is not encrypted, and allowed to this host only (127.0.0.1, ::1, localhost); use wss://'
         : '--gateway: ws:// is not encrypted; use wss:// (for development on one host: --insecure-dev)',
     );
   }

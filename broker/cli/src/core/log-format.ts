@@ -23,6 +23,7 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
   'up.part_idle': ({ part }) => `${part} is idle and goes on standby; its next job starts it again`,
   'up.part_unchecked': ({ reason }) => String(reason),
   'up.unsafe_script': ({ reason }) => String(reason),
+  'up.insecure_dev': ({ reason }) => String(reason),
   'up.ends_early': ({ reason }) => String(reason),
   'up.restart_requested': ({ parts }) => `restarting ${list(parts)} on request`,
   'up.reloaded': (event) => {

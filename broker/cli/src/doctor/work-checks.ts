@@ -1,9 +1,10 @@
-/** Checks for tasks and watches that are valid, but will not do what their owner expects. */
+/** Checks for settings that are valid, but will not do what their owner expects. */
 import { existsSync } from 'node:fs';
 import { type CheckResult, warn } from '@reelhost/daemon/contracts/host-check';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run-task';
 import { unlessInJob } from '../client/health/setup-warnings.js';
 import type { UpConfig } from '../config/config.js';
+import { insecureDevWarnings } from '../config/insecure-dev.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { shellScriptWarnings } from '../config/shell-scripts.js';
 import type { HostStatus } from '../status/host-status.js';
@@ -11,7 +12,8 @@ import type { HostStatus } from '../status/host-status.js';
 export function checkWork(config: UpConfig | undefined, host: HostStatus): CheckResult[] {
   if (config === undefined) return [];
   const scripts = shellScriptWarnings(config.task).map(({ message, fix }) => warn('task', message, fix));
-  return [...checkWatchedFolders(config), ...unlessInJob([...checkWatchEncoder(config, host), ...scripts])];
+  const trust = insecureDevWarnings(config).map(({ message, fix }) => warn('insecure_dev', message, fix));
+  return [...checkWatchedFolders(config), ...unlessInJob([...checkWatchEncoder(config, host), ...scripts, ...trust])];
 }
 
 /** Warns of watched folders that do not exist. A watch waits for its folder to appear, so a typo would go unnoticed. */

@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { readInvitation } from '@reelhost/daemon/contracts/pairing';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
+import { isLoopback } from '@reelhost/daemon/net/loopback';
 import { expandHome, type HostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { defaultKeyFile } from '../host/device-command.js';
@@ -32,13 +33,15 @@ export async function joinByInvitation(request: JoinRequest, words: readonly str
     ...gatewayEntry(connectUrl(gateway), deviceId, key, caFile),
     ...(servesFiles && { serves_files: true }),
   };
+  const localStore = loopbackStore(gateway, paired);
   return {
     deviceId,
     orgId,
     gateway,
     platform: null,
     entry: known === undefined ? entry : undefined,
-    storeAdvice: request.stores.length > 0 ? undefined : storeAdvice(gateway, paired),
+    localStore,
+    storeAdvice: request.stores.length > 0 || localStore !== undefined ? undefined : storeAdvice(gateway, paired),
   };
 }
 
@@ -87,6 +90,16 @@ async function knownDevice(places: HostPaths, gateway: URL): Promise<Bridge | un
 
 function connectUrl(gateway: URL): string {
   return gateway.origin.replace(/^http/, 'ws');
+}
+
+/**
+ * Returns the address and port of the gateway's object store, if the gateway is plain http and both are on loopback.
+ * That is a trial on one machine or a tunnel, where no job could run without the store.
+ */
+function loopbackStore(gateway: URL, { filesAt }: Paired): string | undefined {
+  const store = URL.parse(filesAt ?? '');
+  if (gateway.protocol !== 'http:' || store === null || !/^https?:$/.test(store.protocol)) return undefined;
+  return isLoopback(gateway.hostname) && isLoopback(store.hostname) ? store.origin : undefined;
 }
 
 /**

@@ -22,8 +22,7 @@ export function trustOf(platform: URL, gatewayUrl: string): GatewayTrust {
     return { kind: 'unusable', why: 'a gateway without a valid wss:// address' };
   }
   const isLocal = isLoopback(platform.hostname) && isLoopback(url.hostname);
-  // Refuse ws:// unless platform and gateway are both on loopback. A ws:// gateway needs the setting `insecure_dev`,
-  // which also lets transfers reach loopback addresses and makes the sandbox optional.
+  // Refuse ws:// unless platform and gateway are both on loopback, so that a remote platform cannot name a local port.
   if (url.protocol === 'ws:' && !isLocal) return { kind: 'unusable', why: `the unencrypted gateway ${url.origin}` };
   const [domain, name] = [hostNameOf(platform), hostNameOf(url)];
   const isBelow = isIP(domain) === 0 && domain.includes('.') && name.endsWith(`.${domain}`);

@@ -55,17 +55,20 @@ export async function joinGateway(address: string, words: readonly string[], opt
   };
   const asSender = isInvited ? await senderInvitation(request, words) : undefined;
   if (asSender !== undefined) return await joinAsSender(request, asSender, options);
-  const { places, stores, replace, say } = request;
+  const { places, replace, say } = request;
   const { config } = places;
   const joined = isInvited ? await joinByInvitation(request, words) : await joinByApproval(request);
-  const { deviceId, orgId, gateway, platform } = joined;
-  const results = await checkComputer(places, /^(?:https|wss):$/.test(gateway.protocol), replace);
+  const { deviceId, orgId, gateway, platform, localStore } = joined;
+  const stores = localStore === undefined ? request.stores : [...request.stores, localStore];
+  const isChanged = await writeConfig(places, { gateway: joined.entry, stores, replace });
+  const bridge = await configuredBridge(places);
+  const results = await checkComputer(places, bridge?.insecure_dev !== true, replace);
   const faults = results.filter(({ state }) => state === 'fail');
   await printReadiness(places, results, options);
-  const isChanged = await writeConfig(places, { gateway: joined.entry, stores, replace });
   if (platform !== null) removeRecord(config, platform);
   say(isChanged ? `Wrote ${config}.` : `${config} is unchanged.`);
-  const keyFile = (await configuredBridge(places))?.device_key ?? null;
+  if (localStore !== undefined) say(`Jobs may use the gateway's store at ${localStore}, which is in allow_stores.`);
+  const keyFile = bridge?.device_key ?? null;
   if (keyFile !== null) say(`This host's private key is ${keyFile}. Keep it secret.`);
   if (joined.storeAdvice !== undefined) printNotice(joined.storeAdvice);
 

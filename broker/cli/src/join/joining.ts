@@ -29,6 +29,8 @@ export interface Joined {
   readonly platform: string | null;
   /** The gateway's entry for the configuration. Undefined if the configuration has it already. */
   readonly entry: GatewayEntry | undefined;
+  /** The gateway's object store on loopback, which `join` adds to `allow_stores`. */
+  readonly localStore?: string | undefined;
   readonly storeAdvice: string | undefined;
 }
 

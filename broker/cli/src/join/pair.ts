@@ -1,7 +1,6 @@
 /**
  * Pairs this host with a gateway. The private key signs the request and is not sent. The gateway is not trusted, so its
- * answer is limited in size and validated. The only private address that the answer can make executors accept as an
- * object store is the gateway's own.
+ * answer is limited in size and validated.
  */
 import { isIP } from 'node:net';
 import { authorityFingerprint, PAIR_PATH, type PairRequest, pairingText } from '@reelhost/daemon/contracts/pairing';

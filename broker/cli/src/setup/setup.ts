@@ -5,7 +5,6 @@
 
 import { existsSync } from 'node:fs';
 import type { CheckResult } from '@reelhost/daemon/contracts/host-check';
-import { isLoopback } from '@reelhost/daemon/net/loopback';
 import { shellWord } from '@reelhost/protocol/internal';
 import { printSetupWarnings } from '../client/health/setup-warnings.js';
 import { withheldOffersOf, withheldOfferWarning } from '../client/health/withheld-offers.js';
@@ -82,20 +81,19 @@ export async function setup(gateway: string | undefined, options: SetupOptions):
   return ExitCode.done;
 }
 
-/** Returns the `[bridge]` keys of a device. Only a developer's gateway on loopback is allowed without encryption. */
+/** Returns the `[bridge]` keys of a device. An encrypted gateway does not inherit `insecure_dev` from the file. */
 export function gatewayEntry(
   gateway: string,
   deviceId: string,
   key: DevicePublicKey,
   caFile: string | undefined,
 ): GatewayEntry {
-  const { protocol, hostname } = new URL(gateway);
   return {
     gateway,
     device_id: deviceId,
     device_key: key.file,
     ...(caFile !== undefined && { ca_file: expandHome(caFile) }),
-    insecure_dev: (protocol === 'ws:' && isLoopback(hostname)) || undefined,
+    ...(new URL(gateway).protocol === 'wss:' && { insecure_dev: undefined }),
   };
 }
 

@@ -11,6 +11,7 @@ import { readBrokerStatus } from '../client/health/broker-status.js';
 import { printSetupWarnings } from '../client/health/setup-warnings.js';
 import { withheldOffersOf, withheldOfferWarning } from '../client/health/withheld-offers.js';
 import { readConfig, type UpConfig } from '../config/config.js';
+import { insecureDevWarnings } from '../config/insecure-dev.js';
 import { defaultConfig, readLocalConfig } from '../config/local-config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { watchParentPipe } from '../config/parent-pipe.js';
@@ -69,7 +70,7 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     const [notifier] = config.notify?.command ?? [];
     const problem = notifier === undefined ? null : programProblem(notifier, process.env['PATH']);
     if (problem !== null) printNotice(`warning: [notify] command: ${problem}`);
-    printSetupWarnings([...shellScriptWarnings(config.task), ...withheld]);
+    printSetupWarnings([...shellScriptWarnings(config.task), ...withheld, ...insecureDevWarnings(config)]);
     print(`${config.file} is valid; it starts: ${plan.parts.map(({ name }) => name).join(', ')}`);
     return ExitCode.done;
   }

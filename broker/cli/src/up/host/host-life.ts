@@ -6,6 +6,7 @@
 import { serveRequests } from '../../client/host/requests.js';
 import { removeUpStatus } from '../../client/state-dir/status-file.js';
 import type { UpConfig } from '../../config/config.js';
+import { insecureDevWarnings } from '../../config/insecure-dev.js';
 import { shellScriptWarnings } from '../../config/shell-scripts.js';
 import { DEFAULT_RESTART_POLICY, type RestartPolicy } from '../../core/supervisor/supervision.js';
 import { ExitCode } from '../../exit-codes.js';
@@ -75,6 +76,8 @@ export async function runHost(
     for (const task of first.config.task)
       for (const { message, fix } of shellScriptWarnings([task]))
         log('warn', 'up.unsafe_script', { part: `task ${task.name}`, reason: `${message}; ${fix}` });
+    for (const { message, fix } of insecureDevWarnings(first.config))
+      log('warn', 'up.insecure_dev', { reason: `${message}; ${fix}` });
     watches.start();
     host.start(isLazy);
     status.publish();

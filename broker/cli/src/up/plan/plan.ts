@@ -119,7 +119,8 @@ function watchWords(watch: WatchConfig): string[] {
 function bridgeFlags(bridge: NonNullable<UpConfig['bridge']>): string[] {
   return [
     ...flag('--gateway', bridge.gateway),
-    ...(bridge.insecure_dev ? ['--insecure-dev'] : []),
+    // Unlike the key `insecure_dev`, this flag allows only ws://, and the bridge still limits that to loopback.
+    ...(/^ws:/i.test(bridge.gateway ?? '') ? ['--insecure-dev'] : []),
     ...flag('--device-id', bridge.device_id),
     ...flag('--device-key', bridge.device_key),
     // A pool worker defaults to its hostname, so that containers which share one configuration have different names.
