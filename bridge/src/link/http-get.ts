@@ -1,7 +1,9 @@
 /** Makes a small HTTP GET to the WebSocket's server. The request has no credential, and follows no redirect. */
+
 import { once } from 'node:events';
 import { get as getHttp, type IncomingMessage } from 'node:http';
 import { get as getHttps } from 'node:https';
+import { TunnelRefused } from '@reelhost/daemon/net/tunnel';
 import { USER_AGENT } from '@reelhost/daemon/user-agent';
 import type { HttpReply } from '../core/link.js';
 import { type RouteOptions, routeOf } from './route.js';
@@ -22,6 +24,7 @@ export async function httpGet(server: RouteOptions, path: string, signal: AbortS
     const [response] = (await once(request, 'response', { signal })) as [IncomingMessage];
     return await read(response);
   } catch (error) {
+    if (error instanceof TunnelRefused) return { ok: false, problem: `HTTP ${error.status}` };
     // Report only the code, because the message of a library's error may hold a proxy's password.
     const code = (error as NodeJS.ErrnoException).code ?? 'error';
     return { ok: false, problem: signal.aborted ? 'no answer in time' : code };

@@ -1,9 +1,9 @@
 /** Chooses the proxy and the trusted CAs for a server. The WebSocket and plain HTTP requests take the same route. */
 import type { RequestOptions } from 'node:https';
 import { DIAL_OPTIONS } from '@reelhost/daemon/net/network-limits';
-import { type ProxyVariables, proxyFor, verifiedAs } from '@reelhost/daemon/net/proxy-choice';
+import { type ProxyVariables, routeTo } from '@reelhost/daemon/net/proxy-choice';
+import { TunnelAgent } from '@reelhost/daemon/net/tunnel';
 import { USER_AGENT } from '@reelhost/daemon/user-agent';
-import { HttpsProxyAgent } from 'https-proxy-agent';
 
 export type RouteOptions = {
   /** A `ws:` or `wss:` URL. */
@@ -25,14 +25,13 @@ export type Route = {
  * @throws if the proxy's URL is invalid
  */
 export function routeOf({ url, ca, environment }: RouteOptions, signal?: AbortSignal): Route {
-  const host = url.hostname.replace(/^\[|\]$/g, '');
   const shared = { ...DIAL_OPTIONS, ...(ca !== undefined && { ca: [...ca] }) };
-  const proxy = url.protocol === 'wss:' ? proxyFor(host, Number(url.port || 443), environment) : undefined;
+  const { proxy } = routeTo(url, environment);
   if (proxy === undefined) return { name: 'direct', options: shared };
   const { protocol, hostname, port } = new URL(proxy);
-  const agent = new HttpsProxyAgent(proxy, { ...shared, headers: USER_AGENT, signal });
+  const agent = new TunnelAgent(proxy, shared, { userAgent: USER_AGENT['user-agent'], signal });
   return {
     name: `proxy ${hostname}:${port || (protocol === 'https:' ? 443 : 80)}`,
-    options: { ...shared, agent, ...verifiedAs(host) },
+    options: { agent },
   };
 }

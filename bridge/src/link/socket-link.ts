@@ -5,8 +5,10 @@
  * An inbound message over `maxMessageBytes` closes the socket with 1009. Compression and redirects are off. If the
  * gateway does not read, the link stops reading too, and if the unsent data still grows, it ends the connection.
  */
-import type { IncomingMessage } from 'node:http';
+
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
+import { TunnelRefused } from '@reelhost/daemon/net/tunnel';
 import { USER_AGENT } from '@reelhost/daemon/user-agent';
 import WebSocket from 'ws';
 import { ConfigError } from '../config-error.js';
@@ -102,12 +104,12 @@ export class SocketLink {
       isOpened = true;
       this.emit({ kind: 'linkUpgraded', generation, skewMs });
     });
+    const refused = (status: number, headers: IncomingHttpHeaders): LinkEvent => ({
+      ...failed(refusalOf(status, route), status === 429 ? retryAfterOf(headers) : null),
+      ...(status === 426 && { isUpgradeStripped: true }),
+    });
     socket.on('unexpected-response', (request, response) => {
-      const { statusCode = 0 } = response;
-      failure ??= {
-        ...failed(refusalOf(statusCode, route), statusCode === 429 ? retryAfterOf(response) : null),
-        ...(statusCode === 426 && { isUpgradeStripped: true }),
-      };
+      failure ??= refused(response.statusCode ?? 0, response.headers);
       request.destroy();
       socket.terminate();
     });
@@ -121,7 +123,8 @@ export class SocketLink {
     );
     socket.on('error', (error) => {
       if ('code' in error && error.code === 'WS_ERR_UNSUPPORTED_MESSAGE_LENGTH') tooLarge = true;
-      failure ??= failed(causeOf(error, url, route));
+      failure ??=
+        error instanceof TunnelRefused ? refused(error.status, error.headers) : failed(causeOf(error, url, route));
     });
     socket.on('close', (code, reason) => {
       this.#forget(current);
@@ -243,7 +246,7 @@ function refusalOf(status: number, route: string): string {
   return `the upgrade was refused with HTTP ${status}${route === 'direct' ? '' : ` through ${route}`}`;
 }
 
-function retryAfterOf(response: IncomingMessage): number {
-  const seconds = Number(response.headers['retry-after']);
+function retryAfterOf(headers: IncomingHttpHeaders): number {
+  const seconds = Number(headers['retry-after']);
   return Number.isFinite(seconds) && seconds > 0 ? Math.min(seconds, 3_600) : 0;
 }

@@ -2,10 +2,12 @@
  * Checks the route to a remote server step by step: DNS, the connection, the certificate, and then its protocol. The
  * first failure names the cause.
  */
+
 import { lookup } from 'node:dns/promises';
 import { type CheckResult, fail, pass, skip } from '@reelhost/daemon/contracts/host-check';
 import { readCaFile } from '@reelhost/daemon/net/extra-ca';
-import { connectionFailure, requestGateway, routeTo } from '../client/connect/gateway-call.js';
+import { routeTo } from '@reelhost/daemon/net/proxy-choice';
+import { connectionFailure, requestGateway } from '../client/connect/gateway-call.js';
 import type { UpConfig } from '../config/config.js';
 import { planParts } from '../up/plan/plan.js';
 
@@ -32,7 +34,7 @@ export async function checkGateway(
   } catch (error) {
     return [fail('tls', (error as Error).message, 'correct ca_file in the configuration')];
   }
-  const { host, proxy } = routeTo(url);
+  const { host, proxy } = routeTo(url, process.env);
   const name =
     proxy === undefined
       ? await checkName(host)

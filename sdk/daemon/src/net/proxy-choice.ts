@@ -2,13 +2,20 @@
  * Chooses the proxy of a TLS connection (https, wss) from the usual environment variables. Plain connections never use
  * one. The lower-case name wins over the upper-case one, as in curl.
  */
-import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { holds, parseRange } from './address-range.js';
 
-// The engine client imports these without the rest of ./internal.
-export { openTunnel, TunnelRefused } from './tunnel.js';
-
 export type ProxyVariables = Readonly<Record<string, string | undefined>>;
+
+/** Returns the host of an http, https, ws or wss URL, without IPv6 brackets, its port, and the proxy to use, if any. */
+export function routeTo(
+  url: URL,
+  variables: ProxyVariables,
+): { host: string; port: number; proxy: string | undefined } {
+  const isTls = url.protocol === 'https:' || url.protocol === 'wss:';
+  const host = url.hostname.replace(/^\[|\]$/g, '');
+  const port = Number(url.port || (isTls ? 443 : 80));
+  return { host, port, proxy: isTls ? proxyFor(host, port, variables) : undefined };
+}
 
 /**
  * The proxy's URL for an https host, or undefined for a direct connection. `host` has no brackets, `port` is a number.
@@ -19,14 +26,6 @@ export function proxyFor(host: string, port: number, variables: ProxyVariables):
   const exceptions = first(variables, 'no_proxy', 'NO_PROXY') ?? '';
   if (isException(host.toLowerCase(), port, exceptions)) return undefined;
   return /^[a-z][a-z0-9+.-]*:\/\//i.test(proxy) ? proxy : `http://${proxy}`;
-}
-
-/**
- * Returns TLS options that verify the server's certificate against `host` in a proxy tunnel. If `host` is an IP
- * address, https-proxy-agent does not pass it on, and Node would verify against the proxy's name instead.
- */
-export function verifiedAs(host: string): object {
-  return { checkServerIdentity: (_name: string, peer: PeerCertificate) => checkServerIdentity(host, peer) };
 }
 
 /**

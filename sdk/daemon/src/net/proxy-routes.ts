@@ -3,11 +3,12 @@
  * the LAN, is reached directly, so that it needs no entry in NO_PROXY.
  */
 import { once } from 'node:events';
-import { Agent, type RequestOptions } from 'node:https';
+import type { Agent, RequestOptions } from 'node:https';
 import { isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { connect, type SecureContext, type TLSSocket } from 'node:tls';
-import { openTunnel, proxyFor } from './proxy-choice.js';
+import type { SecureContext } from 'node:tls';
+import { routeTo } from './proxy-choice.js';
+import { TunnelAgent } from './tunnel.js';
 
 /** The time limit for the tunnel and its TLS handshake together. */
 const CONNECT_WITHIN_MS = 10_000;
@@ -20,11 +21,11 @@ export class ProxyRoutes {
 
   /** Calls `request` with the proxy's agent, or with undefined for a direct connection. */
   async send(url: URL, userAgent: string, request: (agent: Agent | undefined) => Promise<Response>): Promise<Response> {
-    const [host, port] = [url.hostname.replace(/^\[|\]$/g, ''), Number(url.port || 443)];
-    const proxy = proxyFor(host, port, process.env);
+    const { host, port, proxy } = routeTo(url, process.env);
     if (proxy === undefined) return await request(undefined);
-    const chosen =
-      this.#routes.get(url.origin) ?? new TunnelAgent(proxy, host, port, this.secureContext, userAgent).probe();
+    // This timeout closes idle tunnels. A running request has a timeout of its own.
+    const options = { keepAlive: true, timeout: CONNECT_WITHIN_MS, secureContext: this.secureContext };
+    const chosen = this.#routes.get(url.origin) ?? new ProbingAgent(proxy, options, { userAgent }).probe(host, port);
     this.#routes.set(url.origin, chosen);
     const route = await chosen;
     try {
@@ -41,49 +42,23 @@ export class ProxyRoutes {
   }
 }
 
-class TunnelAgent extends Agent {
-  constructor(
-    private readonly proxy: string,
-    private readonly host: string,
-    private readonly port: number,
-    private readonly secureContext: SecureContext | undefined,
-    private readonly userAgent: string,
-  ) {
-    // This timeout closes idle tunnels. A running request has a timeout of its own.
-    super({ keepAlive: true, timeout: CONNECT_WITHIN_MS });
-  }
-
+class ProbingAgent extends TunnelAgent {
   /** Resolves with this agent if the proxy leads to a server with the right certificate. */
-  async probe(): Promise<this | Error> {
+  async probe(host: string, port: number): Promise<this | Error> {
     try {
-      (await this.#connect()).destroy();
+      (await this.connect({ ...this.options, host, port, servername: isIP(host) === 0 ? host : '' })).destroy();
       return this;
     } catch (error) {
       return error as Error;
     }
   }
 
-  override createConnection(
-    _options: RequestOptions,
-    created?: (error: Error | null, stream: Duplex) => void,
-  ): undefined {
-    this.#connect().then(
-      (socket) => created?.(null, socket),
-      (error: Error) => created?.(error, undefined as unknown as Duplex),
-    );
-  }
-
-  async #connect(): Promise<TLSSocket> {
-    const { host, port, secureContext } = this;
+  protected override async connect(options: RequestOptions): Promise<Duplex> {
     const deadline = new AbortController();
     const timer = setTimeout(() => deadline.abort(), CONNECT_WITHIN_MS);
-    let secure: TLSSocket | undefined;
+    let secure: Duplex | undefined;
     try {
-      const socket = await openTunnel(new URL(this.proxy), host, port, { secureContext } as RequestOptions, {
-        userAgent: this.userAgent,
-        signal: deadline.signal,
-      });
-      secure = connect({ socket, host, secureContext, ...(isIP(host) === 0 && { servername: host }) });
+      secure = await super.connect(options, deadline.signal);
       await once(secure, 'secureConnect', { signal: deadline.signal });
       return secure;
     } catch (error) {

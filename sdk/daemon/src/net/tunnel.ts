@@ -1,6 +1,6 @@
 /**
- * Connects through an HTTP proxy. The operator chose the proxy, so its address need not be public, unlike that of a
- * store (store-rule.ts).
+ * Connects through an HTTP proxy, for every TLS client. The operator chose the proxy, so its address need not be public,
+ * unlike that of a store (store-rule.ts).
  */
 import http from 'node:http';
 import https from 'node:https';
@@ -11,13 +11,54 @@ import { DIAL_OPTIONS } from './network-limits.js';
 /** How long the proxy may take to connect. */
 const TUNNEL_TIMEOUT_MS = 60_000;
 
+export interface TunnelOptions {
+  readonly userAgent: string;
+  /** Aborts the connection to the proxy, even one that has not answered yet. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * An HTTPS agent that connects through a proxy's tunnel. Node keeps its connections alive and reuses them as usual. A
+ * request fails with {@link TunnelRefused} if the proxy refuses it. The agent's `tls` options apply to the proxy too.
+ */
+export class TunnelAgent extends https.Agent {
+  constructor(
+    private readonly proxy: string,
+    private readonly tls: https.AgentOptions,
+    private readonly tunnel: TunnelOptions,
+  ) {
+    super(tls);
+  }
+
+  override createConnection(
+    options: https.RequestOptions,
+    created?: (error: Error | null, stream: Duplex) => void,
+  ): undefined {
+    this.connect(options).then(
+      (socket) => created?.(null, socket),
+      (error: Error) => created?.(error, undefined as unknown as Duplex),
+    );
+  }
+
+  /** Opens the tunnel, and begins the TLS handshake with the server. */
+  protected async connect(options: https.RequestOptions, signal = this.tunnel.signal): Promise<Duplex> {
+    const [host, port] = [String(options.host), Number(options.port)];
+    const socket = await openTunnel(new URL(this.proxy), host, port, this.tls, { ...this.tunnel, signal });
+    return this.startTls({ ...options, socket } as https.RequestOptions);
+  }
+
+  protected startTls(options: https.RequestOptions): Duplex {
+    return super.createConnection(options) as Duplex;
+  }
+}
+
 /** Asks `proxy` for a connection to `host`:`port`. @throws TunnelRefused, and the socket's errors */
-export function openTunnel(
+function openTunnel(
   proxy: URL,
   host: string,
   port: number,
   tls: https.RequestOptions,
-  { userAgent, signal }: { readonly userAgent: string; readonly signal?: AbortSignal },
+  { userAgent, signal }: TunnelOptions,
 ): Promise<Duplex> {
   return new Promise((resolve, reject) => {
     const path = `${isIP(host) === 6 ? `[${host}]` : host}:${port}`;
@@ -28,16 +69,16 @@ export function openTunnel(
       ...(user === ':' ? {} : { 'proxy-authorization': `Basic ${Buffer.from(user).toString('base64')}` }),
     };
     const { protocol, hostname, port: proxyPort } = proxy;
-    const at = { ...DIAL_OPTIONS, protocol, host: hostname.replace(/^\[|\]$/g, ''), port: proxyPort };
+    const at = { ...DIAL_OPTIONS, host: hostname.replace(/^\[|\]$/g, ''), port: proxyPort };
     // The certificate of an https proxy must fit the name or address in the proxy's URL. Node would otherwise take the
     // name from the Host header, and check that certificate against the server's name.
     const servername = isIP(at.host) === 0 ? at.host : '';
     const [start, own] = protocol === 'https:' ? [https.request, { ...tls, servername }] : [http.request, {}];
     const sent = start({ ...own, ...at, method: 'CONNECT', path, headers, agent: false, signal });
-    const refuse = ({ statusCode = 0 }: http.IncomingMessage, socket?: Duplex): void => {
+    const refuse = ({ statusCode = 0, headers }: http.IncomingMessage, socket?: Duplex): void => {
       socket?.destroy();
       sent.destroy();
-      reject(new TunnelRefused(statusCode));
+      reject(new TunnelRefused(statusCode, headers));
     };
     sent.on('connect', (answer, socket, head) => {
       if (answer.statusCode !== 200) return refuse(answer, socket);
@@ -54,7 +95,10 @@ export function openTunnel(
 }
 
 export class TunnelRefused extends Error {
-  constructor(readonly status: number) {
+  constructor(
+    readonly status: number,
+    readonly headers: http.IncomingHttpHeaders = {},
+  ) {
     const why = status === 407 ? 'it wants a user name and password' : 'see its log';
     super(`the proxy refused the connection (${status}): ${why}; check HTTPS_PROXY and NO_PROXY`);
   }

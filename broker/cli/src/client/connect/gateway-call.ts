@@ -9,9 +9,9 @@ import { type DetailedPeerCertificate, TLSSocket } from 'node:tls';
 import { type CheckResult, fail } from '@reelhost/daemon/contracts/host-check';
 import { trusting } from '@reelhost/daemon/net/extra-ca';
 import { DIAL_OPTIONS } from '@reelhost/daemon/net/network-limits';
-import { proxyFor, verifiedAs } from '@reelhost/daemon/net/proxy-choice';
+import { routeTo } from '@reelhost/daemon/net/proxy-choice';
+import { TunnelAgent, TunnelRefused } from '@reelhost/daemon/net/tunnel';
 import { USER_AGENT } from '@reelhost/daemon/user-agent';
-import { HttpsProxyAgent } from 'https-proxy-agent';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 
 const ANSWER_WITHIN_MS = 20_000;
@@ -61,37 +61,24 @@ export async function callGateway(url: URL, method: string, trust: Trust, body?:
   }
 }
 
-/** Returns the host of an http or https URL, without IPv6 brackets, and the proxy to use for that host. */
-export function routeTo(url: URL): { host: string; proxy: string | undefined } {
-  const host = url.hostname.replace(/^\[|\]$/g, '');
-  return { host, proxy: url.protocol === 'http:' ? undefined : proxyFor(host, Number(url.port || 443), process.env) };
-}
-
 /** Sends a request. If it rejects, {@link connectionFailure} can explain the error. */
 export function requestGateway(url: URL, { method, trust, body, headers, withinMs }: Call): Promise<Reply> {
   return new Promise((resolve, reject) => {
-    const { host, proxy } = routeTo(url);
+    const { proxy } = routeTo(url, process.env);
     // The timeout signal covers the whole request, including a slow response and the wait for a silent proxy.
-    const shared = {
-      ...DIAL_OPTIONS,
-      signal: AbortSignal.timeout(withinMs),
-      headers: USER_AGENT,
-      ...trusting(trust.ca),
-    };
-    shared.signal.addEventListener('abort', () => reject(new Error('no answer')));
+    const signal = AbortSignal.timeout(withinMs);
+    signal.addEventListener('abort', () => reject(new Error('no answer')));
+    const tls = { ...DIAL_OPTIONS, ...trusting(trust.ca) };
     const options: RequestOptions = {
-      ...shared,
+      ...tls,
+      signal,
       method,
       headers: { ...USER_AGENT, 'content-type': 'application/json', ...headers },
-      ...(proxy === undefined ? { agent: false } : { agent: new HttpsProxyAgent(proxy, shared), ...verifiedAs(host) }),
+      agent: proxy !== undefined && new TunnelAgent(proxy, tls, { userAgent: USER_AGENT['user-agent'], signal }),
       ...(trust.anybody === true && { rejectUnauthorized: false }),
     };
     const call = (url.protocol === 'http:' ? httpRequest : httpsRequest)(url, options, (response) => {
       receive(response, proxy !== undefined).then(resolve, reject);
-    });
-    // Reject a proxy's refusal here, because the proxy agent would pass it on as if it were the gateway's reply.
-    call.once('proxyConnect', ({ statusCode }: { statusCode: number }) => {
-      if (statusCode !== 200) reject(new Error(`the proxy refused with HTTP ${statusCode}`));
     });
     call.on('error', reject).end(body === undefined ? undefined : JSON.stringify(body));
   });
@@ -107,9 +94,10 @@ export function connectionFailure(url: URL, error: NodeJS.ErrnoException): Check
       'for a private CA, pass its certificate with --ca-file (ca_file in the configuration); otherwise check the clock',
     );
   }
+  const reason = error instanceof TunnelRefused ? `the proxy refused with HTTP ${error.status}` : code || error.message;
   return fail(
     'gateway',
-    `${url.host} cannot be reached (${code === '' ? error.message : code})`,
+    `${url.host} cannot be reached (${reason})`,
     'check firewall, proxy (HTTPS_PROXY) and address',
   );
 }

@@ -1,5 +1,6 @@
 /** Defines the ways a transfer can fail. No message holds the query of a URL, because a presigned URL is a secret. */
 
+import { TunnelRefused } from '@reelhost/daemon/net/tunnel';
 import { fullDiskCode } from '@reelhost/protocol/internal';
 import { TaskError } from '@reelhost/sdk';
 
@@ -58,6 +59,10 @@ export function asTransferError(error: unknown, url: URL): TransferError {
   if (error instanceof TransferError) return error;
   // Keep a TaskError from the session's files as the cause. The op reports that cause, because it is more precise.
   if (error instanceof TaskError) return new TransferError('failed', error.message, { cause: error });
+  if (error instanceof TunnelRefused) {
+    const again = error.status >= 500;
+    return new TransferError('failed', error.message, { again, retryable: true, detail: 'proxy', cause: error });
+  }
   const { code = '', name, message } = error as NodeJS.ErrnoException;
   if (name === 'AbortError' || code === 'ABORT_ERR')
     return new TransferError('aborted', 'the transfer was stopped', { cause: error });

@@ -6,6 +6,7 @@
  * the moment of connecting. A literal address is validated before the request, because Node does no lookup for it. For
  * a name, all its addresses are validated, and Node connects only to those.
  */
+
 import dns from 'node:dns';
 import { errorMonitor } from 'node:events';
 import http from 'node:http';
@@ -14,7 +15,7 @@ import { isIP, type LookupFunction, type OnReadOpts, type Socket } from 'node:ne
 import type { Duplex } from 'node:stream';
 import { trusting } from '@reelhost/daemon/net/extra-ca';
 import { DIAL_OPTIONS, KnownStores } from '@reelhost/daemon/net/network-limits';
-import { type ProxyVariables, proxyFor } from '@reelhost/daemon/net/proxy-choice';
+import { type ProxyVariables, routeTo } from '@reelhost/daemon/net/proxy-choice';
 import {
   type Destination,
   mayAskProxy,
@@ -24,9 +25,9 @@ import {
   type StoreEntry,
   type StoreRule,
 } from '@reelhost/daemon/net/store-rule';
+import { TunnelAgent } from '@reelhost/daemon/net/tunnel';
 import { USER_AGENT } from '@reelhost/daemon/user-agent';
 import { TransferError } from './transfer-error.js';
-import { openTunnel } from './tunnel.js';
 
 /** The connections of one executor to object stores. `close()` closes all of them, including those in use. */
 export interface Transport {
@@ -94,12 +95,12 @@ export function createTransport(options: TransportOptions = {}): Transport {
   };
   const plain = new PlainAgent(keep);
   const direct = new TlsAgent({ ...keep, ...trust });
-  const proxied = new Map<string, TunnelAgent>();
+  const proxied = new Map<string, http.Agent>();
 
   function agentOf(proxy: string): http.Agent {
     let agent = proxied.get(proxy);
     if (!agent) {
-      agent = new TunnelAgent(new URL(proxy), { ...keep, ...trust });
+      agent = new ProxyAgent(proxy, { ...keep, ...trust }, { userAgent: USER_AGENT['user-agent'] });
       proxied.set(proxy, agent);
     }
     return agent;
@@ -132,10 +133,9 @@ export function createTransport(options: TransportOptions = {}): Transport {
     isOutage: (error) => error instanceof Error && outages.has(error),
     request(url, more) {
       const isPlainHttp = url.protocol === 'http:';
-      const host = url.hostname.replace(/^\[|\]$/g, '');
-      const to: Destination = { host, port: Number(url.port || (isPlainHttp ? 80 : 443)), isPlainHttp };
+      const { host, port, proxy } = routeTo(url, variables);
+      const to: Destination = { host, port, isPlainHttp };
       const rule: StoreRule = { allowed: options.allowStores ?? [], ownNetworks: ownNetworks() };
-      const proxy = isPlainHttp ? undefined : proxyFor(host, to.port, variables);
       const isOpen = isIP(host) ? mayConnect(host, to, rule) : (proxy ? mayAskProxy : mayLookUp)(to, rule);
       if (!isOpen) throw refused(to);
       const agent = proxy ? agentOf(proxy) : isPlainHttp ? plain : direct;
@@ -180,22 +180,9 @@ class TlsAgent extends https.Agent {
   }
 }
 
-/** An agent that connects through a proxy's tunnel. Node keeps its connections alive and reuses them as usual. */
-class TunnelAgent extends TlsAgent {
-  constructor(
-    private readonly proxy: URL,
-    private readonly tls: https.AgentOptions,
-  ) {
-    super(tls);
-  }
-
-  override createConnection(options: https.RequestOptions, created?: Created): undefined {
-    openTunnel(this.proxy, String(options.host), Number(options.port), this.tls)
-      .then((socket) => super.createConnection({ ...options, socket } as https.RequestOptions) as Duplex)
-      .then(
-        (connection) => created?.(null, connection),
-        (error: Error) => created?.(error, undefined as unknown as Duplex),
-      );
+class ProxyAgent extends TunnelAgent {
+  protected override startTls(options: https.RequestOptions): Duplex {
+    return readFairly((onread) => super.startTls({ ...options, ...onread })) as Duplex;
   }
 }
 
