@@ -98,6 +98,7 @@ test.each([
   [501, 'NotImplemented'],
   [400, 'InvalidRequest'],
   [400, 'KMS.DisabledException'],
+  [403, 'QuotaExceeded'],
 ])('a program catches the permanent refusal %i %s as store_failed, and the API answers 424', async (status, code) => {
   const { url } = await store([status, code], [status, code]);
   const bucket = openBucket(bucketOptions(url, KEYS));
