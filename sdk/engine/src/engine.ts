@@ -23,6 +23,7 @@ import { hashOf } from './restart/hash.js';
 import { LogStore } from './restart/log-store.js';
 import { OpLog } from './restart/op-log.js';
 import type { SessionContext } from './session/context.js';
+import { localJobIn } from './session/local-job.js';
 import { CANCEL_WITHIN_MS, type Session } from './session/session.js';
 import { TASK_JOB, type TaskJob } from './session/task-job.js';
 import type { WorkOptions } from './work-options.js';
@@ -214,11 +215,13 @@ export class Engine {
     const { signal, onEvent, startWithinSec, stalledAfterSec = 3_600, requires = {}, avoidRunners } = options;
     const name = options.name === undefined ? undefined : oneLine(options.name);
     const orgId = this.#orgId ?? DEFAULT_ORG;
+    const { title, openJobs } = localJobIn(options);
     return {
       api: this.#api,
       order: {
         ...job,
         name,
+        ...(title !== undefined && { title: oneLine(title) }),
         orgId,
         target,
         timeoutSec,
@@ -232,6 +235,7 @@ export class Engine {
       purpose: 'work',
       startWithinMs: startWithinSec === undefined ? undefined : startWithinSec * 1_000,
       stalledAfterMs: stalledAfterSec * 1_000,
+      openJobs,
       keepalive: this.#keepalive,
       lookahead: this.#lookahead,
       warn: (text) => this.#warn(text),

@@ -48,6 +48,13 @@ export class SessionLost extends EngineError {
 /** You, the gateway's operator or a time limit stopped the work. If your `signal` did, `cause` is its reason. */
 export class Cancelled extends EngineError {
   readonly code = 'cancelled';
+  /** True if the gateway's job was cancelled although this work had not asked for that. Do not repeat such work. */
+  readonly byOperator: boolean;
+
+  constructor(message?: string, options?: ErrorOptions & { readonly byOperator?: boolean }) {
+    super(message, options);
+    this.byOperator = options?.byOperator ?? false;
+  }
 }
 
 /** An op failed on the runner. `reason` is the protocol's code, for example `argv_not_allowed` or `disk_full`. */

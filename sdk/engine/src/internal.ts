@@ -6,6 +6,7 @@ import { GatewayApi } from './gateway/gateway-api.js';
 export { withFolderCheck } from './files/local-files.js';
 export { SharedInput } from './files/shared-input.js';
 export { CONTACT } from './gateway/gateway-api.js';
+export { type LocalJobView, localJob } from './session/local-job.js';
 export { TASK_JOB, TaskJob } from './session/task-job.js';
 
 const ANSWER_WITHIN_MS = 10_000;

@@ -170,6 +170,11 @@ const EXTENSION_SETTERS: Readonly<Record<string, Setter> & Record<keyof JobLabel
     draft.name = value;
     return undefined;
   },
+  named(draft, value) {
+    if (typeof value !== 'boolean') return 'named must be a boolean';
+    if (value) draft.named = true;
+    return undefined;
+  },
   parent(draft, value) {
     if (!isJobId(value)) return 'parent must be a job id of 32 lower-case hex digits';
     draft.parent = value;

@@ -91,3 +91,10 @@ export function isInterruptedStep(
 ): boolean {
   return error?.type === 'cancelled' && (error.details as { interrupted?: unknown } | undefined)?.interrupted === true;
 }
+
+/** Whether a job's error says that the operator of the fleet to which the job was sent has cancelled it. */
+export function isOperatorCancel(
+  error: { readonly type?: string; readonly details?: unknown } | null | undefined,
+): boolean {
+  return error?.type === 'cancelled' && (error.details as { byOperator?: unknown } | undefined)?.byOperator === true;
+}

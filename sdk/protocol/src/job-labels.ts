@@ -6,6 +6,8 @@
 export interface JobLabels {
   /** What lists and notifications call the job. */
   readonly name?: string | undefined;
+  /** True if a person has chosen `name`. Only then is it sent to a gateway that runs the job. */
+  readonly named?: boolean | undefined;
 }
 
 /** The labels of a parsed request. A label that was not given is absent, never undefined. */
@@ -14,6 +16,6 @@ export type GivenLabels = { readonly [Key in keyof JobLabels]: NonNullable<JobLa
 /** The labels with every key required, so that code which lists them by hand stops compiling when a label is added. */
 export type AllLabels = { readonly [Key in keyof Required<JobLabels>]: JobLabels[Key] };
 
-export function labelsOf({ name }: JobLabels): AllLabels {
-  return { name };
+export function labelsOf({ name, named }: JobLabels): AllLabels {
+  return { name, named };
 }

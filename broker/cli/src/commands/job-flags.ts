@@ -34,7 +34,9 @@ export function withNameFlags(command: Command, stepHelp: string, others: readon
     .argParser((text) => (isName(text, Number.POSITIVE_INFINITY) ? text : parseName(text, MAX_STEP_NAME_BYTES)))
     .conflicts(['after', 'priority', ...others]);
   return command
-    .option('--name <name>', 'what lists and notifications call the job', (text) => parseName(text, MAX_JOB_NAME_BYTES))
+    .option('--name <name>', "what lists and notifications call the job; a gateway's operator sees it", (text) =>
+      parseName(text, MAX_JOB_NAME_BYTES),
+    )
     .addOption(step);
 }
 

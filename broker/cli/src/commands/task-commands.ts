@@ -191,7 +191,10 @@ function declareSchedules(maker: CommandMaker): void {
         .conflicts(['cron', 'timezone']),
     )
     .option('--timezone <zone>', "with --cron: an IANA name or an offset (default: this host's zone)")
-    .option('--name <name>', 'the name of the schedule; replaces one of that name (default: the task or program)')
+    .option(
+      '--name <name>',
+      "the name of the schedule, which replaces one of that name; a gateway's operator sees it (default: the task or program)",
+    )
     .option('--env <name[=value]>', 'for a command: set a variable; may be repeated', collect)
     .addOption(
       new Option('--overlap <rule>', 'what to do if the last job is unfinished; skip by default').choices([

@@ -3,6 +3,7 @@
 import { type JobOutcome, type OutcomeError, RawJson } from '@reelhost/sdk';
 import { lastExecutorLines, shownError } from '../client/jobs/executor-death.js';
 import { shortId } from '../client/jobs/job-ids.js';
+import { byWhom } from '../core/canceller.js';
 import { fieldsOf, numberOf } from '../core/json-fields.js';
 import {
   oneLineJson,
@@ -81,7 +82,7 @@ export function printFailedLines(ends: readonly (JobEnd | undefined)[]): void {
 export function printEndNotice(end: JobEnd, isRecord: boolean): void {
   const text = end.lineText === undefined ? '' : `: ${printable(end.lineText, MAX_LINE_SHOWN)}`;
   const name = `${shortId(end)}${end.line === undefined ? '' : ` (line ${end.line}${text})`}`;
-  if (end.state === 'cancelled') printNotice(`${name} is cancelled`);
+  if (end.state === 'cancelled') printNotice(`${name} is cancelled${byWhom(end.error)}`);
   else if (end.result?.text === SKIPPED) printNotice(`${name} is skipped`);
   else if (end.error !== undefined) {
     const more = isRecord ? '' : `\nMore: reelhost jobs ${shortId(end)}`;

@@ -8,6 +8,7 @@ import { WatchedJob } from '@reelhost/daemon/contracts/watched-job';
 import type { JobOutcome } from '@reelhost/sdk';
 import { setAwaited } from '../client/state-dir/awaited-jobs.js';
 import { runningHost } from '../config/paths.js';
+import { byWhom } from '../core/canceller.js';
 import { fieldsOf, numberOf } from '../core/json-fields.js';
 import { noticesOf } from '../run/preset-result.js';
 import { endOf } from '../wait/job-end.js';
@@ -319,7 +320,12 @@ export class Backlog {
     }
     const isCancelled = outcome.state === 'cancelled';
     const { next, counts } = this.#encodes.afterFailure(memo, { ...outcome.error, isCancelled });
-    this.#fail({ ...memo, ...counts }, job, next, isCancelled ? 'it was cancelled' : outcome.error.message);
+    this.#fail(
+      { ...memo, ...counts },
+      job,
+      next,
+      isCancelled ? `it was cancelled${byWhom(outcome.error)}` : outcome.error.message,
+    );
   }
 
   #fail(memo: Attempt, job: string, next: NextStep, message: string): void {

@@ -9,7 +9,7 @@ import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
 import { inspect, requireCurrentRelease } from '../client/connect/connection.js';
 import { type HostChoice, openHost } from '../client/host/local-host.js';
-import { type JobFlags, jobOptions, submitter } from '../client/jobs/job-options.js';
+import { type JobFlags, jobName, jobOptions, submitter } from '../client/jobs/job-options.js';
 import { fillIn, findPreset, type PresetFlags, presetOrder } from '../config/presets.js';
 import { fieldsOf } from '../core/json-fields.js';
 import { CommandError, ExitCode, usage } from '../exit-codes.js';
@@ -98,7 +98,7 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
       const mustKeep = needsBackup || (!keepsNothing && !keepsEveryResult(client));
       const found = { path, mark, results, needsBackup: mustKeep, keepsNothing, inherited, outFolder: out };
       const command = { argv, cwd: out, found, preset, ...damage, ...distribution };
-      return submit(client, command, id, await jobOptions(client, { ...flags, name }));
+      return submit(client, command, id, { ...(await jobOptions(client, flags)), name: jobName(name) });
     },
   };
 }
@@ -169,7 +169,7 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
       const text = args.text.replace(PLACEHOLDER, (_, key: keyof typeof values) =>
         JSON.stringify(values[key]).slice(1, -1),
       );
-      const named = await jobOptions(client, { ...flags, name: file.name });
+      const named = { ...(await jobOptions(client, flags)), name: jobName(file.name) };
       const options = { ...named, ...submitter(out || undefined) };
       return client.enqueue({ ...options, id, task, args: raw(text) });
     },

@@ -5,6 +5,7 @@
  */
 
 import type { Failed, FailureReport } from '@reelhost/protocol';
+import { isOperatorCancel } from '@reelhost/protocol/internal';
 import { coordinatorWait } from '../dispatch/coordinator-wait.js';
 import { afterFailure, brokerError, endExecution, interrupt } from '../dispatch/settlement.js';
 import { checkOwners } from '../dispatch/step-owners.js';
@@ -22,7 +23,7 @@ import { coordinate, freeSlots } from '../sharing/coordinators.js';
 import { awaitsFirstRegistration } from '../sharing/kept-ops.js';
 import { withdraw } from '../sharing/registry.js';
 import { after, type Core, log, loggedIds, type RequestOf, refuse, reply } from '../state.js';
-import { repeatFailedSteps } from '../steps/step-replay.js';
+import { failedStepsOf, repeatFailedSteps } from '../steps/step-replay.js';
 import { whyUnfinished } from '../steps/unfinished-steps.js';
 import { countUnannouncedStop } from './unannounced-stops.js';
 
@@ -214,9 +215,21 @@ export function executorUnreadable(core: Core, peer: Peer, reason: string): void
 
 /** Ends an execution as failed. `final` says that another attempt would fail the same way. */
 function endFailed(core: Core, execution: Execution, error: JobError, final: boolean): void {
+  // Work that a remote operator has cancelled must not run again, not even through a retry of the script around it.
+  const cancel = [final ? error : null, ...failedStepsOf(core, execution).map((step) => step.error)].find(
+    isRemoteCancel,
+  );
   // If the job's own code has failed, make its failed steps run again in the next attempt. A timeout does not count.
   if (execution.phase === 'running') repeatFailedSteps(core, execution.job);
-  endExecution(core, execution, afterFailure(core, execution, error, final));
+  endExecution(
+    core,
+    execution,
+    cancel ? { to: 'cancelled', error: cancel } : afterFailure(core, execution, error, final),
+  );
+}
+
+function isRemoteCancel(error: JobError | null): boolean {
+  return error?.type === 'cancelled' && isOperatorCancel({ ...error, details: JSON.parse(error.details ?? '{}') });
 }
 
 function errorOf(report: FailureReport): JobError {

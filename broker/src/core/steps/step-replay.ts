@@ -123,3 +123,12 @@ export function repeatFailedSteps(core: Core, { id, step }: Job): void {
     recordStep(core, { ...record, course: { ...record.course, isPassed: undefined } });
   }
 }
+
+/** The steps of this attempt that have failed or were cancelled, whether or not the script has ignored that. */
+export function failedStepsOf(core: Core, { job: { id, step }, executionId }: Execution): Job[] {
+  const ledger = ledgerOf(core, step?.root ?? id);
+  const passed = passedFailuresIn(ledger, step?.path ?? []).filter(({ askedIn }) => askedIn === executionId);
+  return [...openFailuresOf(ledger, executionId), ...passed]
+    .map((record) => findJob(core, record.job))
+    .filter((job) => job !== null && job !== 'expired');
+}

@@ -3,7 +3,7 @@
  * dashboard groups jobs by these, and a restarted caller uses the id to find what its predecessor left.
  */
 import { randomUUID } from 'node:crypto';
-import { GatewayAway, OpFailed, ProgramFailed, SessionLost, StoreFailed } from '../errors.js';
+import { Cancelled, GatewayAway, OpFailed, ProgramFailed, SessionLost, StoreFailed } from '../errors.js';
 import type { FileStore } from '../files/file-store.js';
 import { ignoreLastingRefusal } from '../files/places.js';
 import type { GatewayApi, RetryOptions } from '../gateway/gateway-api.js';
@@ -12,6 +12,7 @@ import { ABANDON_AFTER_SEC } from '../gateway/keepalive.js';
 import type { Route } from '../gateway/routing.js';
 import type { MediaSession } from '../media/media-session.js';
 import type { SessionEvent } from '../session/context.js';
+import { LOCAL_JOB, type LocalJob, localJobIn } from '../session/local-job.js';
 import type { WorkOptions } from '../work-options.js';
 import { cancelStaleJobs, unfetchedResults, uploads } from './leftovers.js';
 
@@ -82,8 +83,11 @@ export async function clearGroup(
 
 export class JobGroup {
   readonly #id: string;
+  readonly #localJob: LocalJob;
   #opened: Promise<void> | undefined;
   #wasInterrupted = false;
+  /** The operator's cancel, which ends the whole group, even if a second copy of the cancelled chunk still runs. */
+  #cancel: Cancelled | undefined;
 
   constructor(
     private readonly fleet: Fleet,
@@ -92,15 +96,17 @@ export class JobGroup {
     private readonly options: GroupOptions,
   ) {
     this.#id = options.group ?? randomUUID();
+    this.#localJob = localJobIn(options);
   }
 
   /**
    * Contacts the gateway, and clears what earlier calls with this group's id have left. It runs only once.
-   * @throws GatewayAway, Refused
+   * @throws GatewayAway, Refused, and Cancelled once the operator has cancelled any job of the group
    */
-  open(): Promise<void> {
+  async open(): Promise<void> {
     this.#opened ??= this.#open();
-    return this.#opened;
+    await this.#opened;
+    if (this.#cancel !== undefined) throw this.#cancel;
   }
 
   /**
@@ -124,7 +130,10 @@ export class JobGroup {
   async run<T>(part: string | undefined, work: (session: MediaSession) => Promise<T>, own: WorkOptions): Promise<T> {
     await this.open();
     const title = (this.options.name ?? this.title).slice(0, MAX_TITLE_LENGTH);
-    const name = part === undefined ? title : `${title} / ${part}`;
+    const withPart = (text: string): string =>
+      part === undefined ? text : `${text.slice(0, MAX_TITLE_LENGTH)} / ${part}`;
+    const { title: typed, openJobs } = this.#localJob;
+    const names = { name: withPart(title), [LOCAL_JOB]: { title: typed && withPart(typed), openJobs } };
     const onEvent = (event: SessionEvent): void => {
       own.onEvent?.(event);
       this.#wasInterrupted ||= event.type === 'lost';
@@ -133,9 +142,10 @@ export class JobGroup {
     for (let tries = 1, kills = 0; ; tries += 1) {
       const executionId = `${this.#id}:${randomUUID()}`;
       try {
-        return await this.fleet.media(work, this.optionsFor({ ...own, name, executionId, onEvent }));
+        return await this.fleet.media(work, this.optionsFor({ ...own, ...names, executionId, onEvent }));
       } catch (error) {
         this.#wasInterrupted = true;
+        if (error instanceof Cancelled && error.byOperator) this.#cancel = error;
         if (wasKilled(error)) kills += 1;
         else if (!maySleepExplain(error)) throw error;
         if (tries === MAX_TRIES || kills === MAX_KILLS) throw error;
@@ -161,7 +171,9 @@ export class JobGroup {
   async #open(): Promise<void> {
     const { signal, onUnmet } = this.options;
     const retryOptions = { until: Date.now() + FIRST_ANSWER_WITHIN_MS, signal };
-    this.#wasInterrupted = await cancelStaleJobs(this.fleet.api, `${this.#id}:`, retryOptions);
+    this.#wasInterrupted = this.#localJob.openJobs.hasLeftovers;
+    await this.#localJob.openJobs.settle(this.fleet.api, retryOptions);
+    if (await cancelStaleJobs(this.fleet.api, `${this.#id}:`, retryOptions)) this.#wasInterrupted = true;
     await this.sweep();
     const { unmet } = await this.fleet.route(this.optionsFor({}), retryOptions);
     if (typeof unmet === 'string') onUnmet?.(unmet, await this.#missing(retryOptions));

@@ -23,6 +23,8 @@ export interface JobOrder {
   readonly spec: Json;
   readonly requires: Json;
   readonly name?: string | undefined;
+  /** Replaces `name` in the gateway's lists, and does not reach a runner. */
+  readonly title?: string | undefined;
   readonly priority?: number;
   readonly abandonAfterSec?: number | undefined;
   readonly avoidRunners?: readonly string[];
@@ -59,7 +61,7 @@ const MAX_TEXT_LENGTH = 256;
 const MAX_MESSAGE_LENGTH = 1_000;
 
 /**
- * Creates the job, or finds it again. Returns undefined if it has ended or is being cancelled.
+ * Creates the job, or finds it again. Returns `ended`, the job, if it has ended or is being cancelled.
  * @throws Refused, GatewayAway
  */
 export async function createJob(
@@ -67,7 +69,7 @@ export async function createJob(
   order: JobOrder,
   purpose: string,
   retryOptions: RetryOptions,
-): Promise<{ readonly id: string; readonly isNew: boolean } | undefined> {
+): Promise<{ readonly id: string; readonly isNew: boolean; readonly ended?: Json }> {
   const { maxOutputBytes, idleTimeoutSec, ...rest } = order;
   const key = createHash('sha256').update(`${order.executionId}|${order.stepId}|0|${purpose}`).digest('hex');
   const body = { ...rest, iteration: 0, purpose, idempotencyKey: key, limits: { maxOutputBytes, idleTimeoutSec } };
@@ -75,7 +77,7 @@ export async function createJob(
   const answer = await api.call('POST', '/jobs', { ...body, evictWhenSilent }, retryOptions);
   if (answer.status >= 300) throw new Refused(`the gateway refuses the job: ${messageOf(answer)}`);
   const { id, state, cancel, created } = answer.body;
-  if (isOver(answer.body) || cancel != null) return undefined;
+  if (isOver(answer.body) || cancel != null) return { id: String(id), isNew: false, ended: answer.body };
   // A gateway that implements only ReelBolt's specification sends no `created`. A job that is not running then counts
   // as new, because it has received no op.
   return { id: String(id), isNew: answer.status === 201 || (created ?? state !== 'Running') === true };
@@ -100,9 +102,20 @@ export function isOver({ state }: Json): boolean {
   return ['Succeeded', 'Failed', 'Cancelled', 'Expired'].includes(String(state));
 }
 
+/** Whether a caller of the gateway's API has cancelled the job, and not the gateway itself. It may still be stopping. */
+export function isCancelledByCaller({ cancel }: Json): boolean {
+  const { why } = (cancel ?? {}) as Json;
+  return why === 'cancelled' || why === 'execution_ended';
+}
+
+export function operatorCancel(): Cancelled {
+  return new Cancelled("the gateway's operator has cancelled the job", { byOperator: true });
+}
+
 /** Returns JobLost if the work of an ended job may continue elsewhere, or Cancelled if somebody stopped it. */
 export function whyOver({ state, cancel, error }: Json): JobLost | Cancelled {
   const { why, reason } = (cancel ?? {}) as Json;
+  if (isCancelledByCaller({ cancel })) return operatorCancel();
   const { code, message, class: whose } = (error ?? {}) as Json;
   if (state === 'Expired') return new JobLost(String(message ?? 'its lease has ended'));
   // ReelBolt's protocol lacks the code `handed_back`, so a runner may hand a job back as `shutting_down`.
@@ -115,9 +128,14 @@ export function whyOver({ state, cancel, error }: Json): JobLost | Cancelled {
   return new Cancelled(`the work was stopped: ${String(why ?? reason ?? message ?? 'its session was closed')}`);
 }
 
-/** Cancels a job, and ignores any failure to reach the gateway. */
-export async function cancelJob(api: GatewayApi, jobId: string, retryOptions: RetryOptions): Promise<void> {
-  await api.call('DELETE', `/jobs/${jobId}`, undefined, retryOptions).catch(() => undefined);
+/** Cancels a job. @returns the gateway's reply, or undefined if there was none */
+export async function cancelJob(
+  api: GatewayApi,
+  jobId: string,
+  retryOptions: RetryOptions,
+  by: 'sender' | 'timeout' = 'sender',
+): Promise<Json | undefined> {
+  return (await api.call('DELETE', `/jobs/${jobId}?by=${by}`, undefined, retryOptions).catch(() => undefined))?.body;
 }
 
 /** Ends a job as failed. If the gateway rejects that request or lacks the route, the job is cancelled instead. */
@@ -126,10 +144,10 @@ export async function failJob(
   jobId: string,
   failure: Failure,
   retryOptions: RetryOptions,
-): Promise<void> {
+): Promise<Json | undefined> {
   const body = { ...failure, code: oneLine(failure.code), message: oneLine(failure.message, MAX_MESSAGE_LENGTH) };
   const answer = await api.call('POST', `/jobs/${jobId}/fail`, body, retryOptions).catch(() => undefined);
-  if (answer !== undefined && answer.status >= 300) await cancelJob(api, jobId, retryOptions);
+  return answer !== undefined && answer.status >= 300 ? await cancelJob(api, jobId, retryOptions) : answer?.body;
 }
 
 /** Shortens a text and replaces its control characters, so that the gateway accepts it. */

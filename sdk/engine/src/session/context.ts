@@ -3,6 +3,7 @@ import type { GatewayApi, Json } from '../gateway/gateway-api.js';
 import type { JobOrder } from '../gateway/job.js';
 import type { Keepalive } from '../gateway/keepalive.js';
 import type { Lookahead } from '../gateway/lookahead.js';
+import type { OpenJobs } from '../gateway/open-jobs.js';
 import type { TaskJob } from './task-job.js';
 
 /** An event of running work. `label` names the op. */
@@ -55,6 +56,7 @@ export interface SessionContext {
   readonly task?: TaskJob | undefined;
   readonly startWithinMs: number | undefined;
   readonly stalledAfterMs: number;
+  readonly openJobs: OpenJobs;
   readonly keepalive: Keepalive;
   readonly lookahead: Lookahead;
   /**

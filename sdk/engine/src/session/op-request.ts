@@ -2,7 +2,7 @@
 
 import { Cancelled, Refused } from '../errors.js';
 import { type Json, messageOf, type RetryOptions, sleep } from '../gateway/gateway-api.js';
-import { isOver, type OpenJob, readJob, whyOver } from '../gateway/job.js';
+import { isCancelledByCaller, isOver, type OpenJob, readJob, whyOver } from '../gateway/job.js';
 import type { SessionContext } from './context.js';
 
 export interface OpRequest {
@@ -39,7 +39,7 @@ export async function requestOp(
       // A 410 may also mean that the runner is briefly disconnected. Only the job's state shows whether it is lost.
       if (answer.status !== 410 && answer.status !== 409) throw new Refused(`${body.op}: ${messageOf(answer)}`);
       const job = await readJob(api, jobId, retryOptions);
-      if (isOver(job)) throw whyOver(job);
+      if (isOver(job) || isCancelledByCaller(job)) throw whyOver(job);
       if (answer.body['error'] === 'op_cancelled') throw new Cancelled(`the work was stopped: ${messageOf(answer)}`);
       await sleep(RETRY_MS, signal);
     }

@@ -15,15 +15,15 @@ import {
 import { NoRunner, SessionLost } from '../errors.js';
 import { type RetryOptions, sleep } from '../gateway/gateway-api.js';
 import {
-  cancelJob,
   createJob,
   type Failure,
-  failJob,
+  isCancelledByCaller,
   JobAbandoned,
   JobHandedBack,
   type JobOrder,
   type OpenJob,
   oneLine,
+  operatorCancel,
   readJob,
 } from '../gateway/job.js';
 import { ABANDON_AFTER_SEC } from '../gateway/keepalive.js';
@@ -232,12 +232,12 @@ export class Placement {
 
   /** Cancels the job, or ends it as failed. Never throws. */
   async end(retryOptions: RetryOptions, failure?: Failure): Promise<void> {
-    const { api } = this.#context;
+    const { api, openJobs, signal } = this.#context;
     const asked =
       this.#requested && (await createJob(api, this.#order, this.#requested, retryOptions).catch(() => undefined))?.id;
     const jobId = this.#job?.id ?? asked;
-    if (jobId !== undefined)
-      await (failure ? failJob(api, jobId, failure, retryOptions) : cancelJob(api, jobId, retryOptions));
+    const by = isTimeout(signal?.reason) ? 'timeout' : 'sender';
+    if (jobId !== undefined) await openJobs.end(api, jobId, retryOptions, failure ?? by);
     // Remember the job after an abort, because the request to end it may not have arrived. The cancel that follows the
     // abort repeats that request.
     if (retryOptions.signal?.aborted !== true) this.forget();
@@ -245,6 +245,7 @@ export class Placement {
 
   /** Forgets a job that has ended, and stops renewing it. */
   forget(): void {
+    if (this.#job !== undefined) this.#context.openJobs.release(this.#job.id);
     this.#job?.release();
     this.#job = undefined;
     this.#requested = undefined;
@@ -277,16 +278,19 @@ export class Placement {
   }
 
   async #create(retryOptions: RetryOptions): Promise<string> {
-    const { api, purpose, keepalive } = this.#context;
+    const { api, purpose, keepalive, openJobs } = this.#context;
     const { abandonAfterSec = ABANDON_AFTER_SEC } = this.#order;
     for (;;) {
+      await openJobs.settle(api, retryOptions);
       this.#hasOrdered = true;
       this.#history.orders += 1;
       this.#requested = this.#history.orders === 1 ? purpose : `${purpose}#${this.#history.orders}`;
-      const job = await createJob(api, this.#order, this.#requested, retryOptions);
+      const { id, isNew, ended } = await createJob(api, this.#order, this.#requested, retryOptions);
       this.#requested = undefined;
-      if (job === undefined) continue;
-      const { id, isNew } = job;
+      // Unless the work can be restarted, a job that has already ended comes from a request whose reply was lost.
+      if (ended !== undefined && !this.#log.isResumable && isCancelledByCaller(ended)) throw operatorCancel();
+      if (ended !== undefined) continue;
+      openJobs.add(id);
       this.#job = { id, release: keepalive.hold(id, abandonAfterSec) };
       try {
         if (await this.#log.claim(id, isNew)) return id;
@@ -330,4 +334,9 @@ export class Placement {
     this.#ticket?.leave();
     this.#ticket = undefined;
   }
+}
+
+/** Whether this is the abort reason of `AbortSignal.timeout`, or of a local job that has timed out. */
+function isTimeout(reason: unknown): boolean {
+  return reason instanceof Error && (reason.name === 'TimeoutError' || ('code' in reason && reason.code === 'timeout'));
 }

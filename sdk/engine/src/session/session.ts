@@ -15,7 +15,7 @@ import type { Outcome, Restoration } from '../core/restart-state.js';
 import { Cancelled, EngineError, GatewayAway, MediaRejected, OpFailed, ProgramFailed } from '../errors.js';
 import type { Moved } from '../files/transfer.js';
 import { type Json, sleep, throwIfCancelled } from '../gateway/gateway-api.js';
-import { type Failure, JobLost, type OpenJob, readJob } from '../gateway/job.js';
+import { type Failure, isCancelledByCaller, JobLost, type OpenJob, operatorCancel, readJob } from '../gateway/job.js';
 import { hashOf } from '../restart/hash.js';
 import { Diverged, type OpLog } from '../restart/op-log.js';
 import type { SessionContext } from './context.js';
@@ -123,7 +123,8 @@ export abstract class Session {
         (outcome) => resultOf('close', outcome),
       );
       // Wait for the job's end, because only then may the same execution open another session.
-      await readJob(api, open.jobId, { until: Date.now() + END_WITHIN_MS, signal }, END_WITHIN_MS / 1_000);
+      const job = await readJob(api, open.jobId, { until: Date.now() + END_WITHIN_MS, signal }, END_WITHIN_MS / 1_000);
+      if (isCancelledByCaller(job)) throw operatorCancel();
       this.placement.forget();
     } catch (error) {
       // Ignore a failed `close` op and just cancel the job, because the work's results have already been delivered.
@@ -213,6 +214,8 @@ export abstract class Session {
           await step.record?.(result);
           return result;
         } catch (error) {
+          // The failed work has cancelled the job itself, which a concurrent step must not blame on the operator.
+          if (error instanceof Cancelled && error.byOperator && this.#hasFailed) continue;
           if (error instanceof JobLost) await this.placement.lose(error.message, error);
           else if (error instanceof Diverged)
             await this.placement.startOver(`the earlier run had other input or another call at "${label}"`);

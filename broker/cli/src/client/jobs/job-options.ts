@@ -6,6 +6,7 @@ import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
 import { currentFolder } from '../../config/utf8-names.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { formatDuration } from '../../terminal/amounts.js';
+import { lacksCurrentRelease } from '../connect/older-host.js';
 import { findJobs, singleJobIds } from './job-ids.js';
 
 /** The flags that set a job's options. Durations are in milliseconds. */
@@ -31,7 +32,10 @@ export function submitter(cwd = currentFolder()): Pick<JobOptions, 'cwd' | 'umas
   return { cwd, umask: process.umask() };
 }
 
-/** @throws CommandError usage for an id of `--after` that names no job or several, and for too long a timeout */
+/**
+ * `flags.name` must be a name that the user has typed, because a gateway's operator may see it.
+ * @throws CommandError usage for an id of `--after` that names no job or several, and for too long a timeout
+ */
 export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise<JobOptions> {
   const { priority, runIf, uses, exclusive, retries, queue, delay } = flags;
   const after = flags.after && singleJobIds(await findJobs(client, flags.after));
@@ -46,6 +50,8 @@ export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise
     queue,
     ...labelsOf(flags),
     name: jobName(flags.name),
+    // A broker of the previous release refuses this label, so there the name stays on this host.
+    named: (flags.name !== undefined && !lacksCurrentRelease(client.terms.brokerVersion ?? '0.0.0')) || undefined,
     timeoutMs: timeoutOf(client, flags.timeout),
     ...start,
   };

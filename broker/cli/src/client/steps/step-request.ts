@@ -7,6 +7,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { fullDiskCode, isInterruptedStep, MAX_STEP_NAME_BYTES } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError, type EnqueueRequest, type OutcomeError } from '@reelhost/sdk';
 import type { PathOptions } from '../../config/paths.js';
+import { byWhom } from '../../core/canceller.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { printOrReport } from '../../terminal/standard-output.js';
 import { printNotice } from '../../terminal/terminal.js';
@@ -172,8 +173,9 @@ export async function asStepError(
  * Returns the last line to print for a step that has not succeeded. If the script exits right afterwards, this line
  * becomes the error of the script's job.
  */
-export function stepFailure(step: Step, { type, message }: OutcomeError): string {
-  if (type === 'cancelled') return `reelhost: step "${step.name}" is cancelled`;
+export function stepFailure(step: Step, error: OutcomeError): string {
+  const { type, message } = error;
+  if (type === 'cancelled') return `reelhost: step "${step.name}" is cancelled${byWhom(error)}`;
   const advice =
     type === 'deadlock' ? '; give the script all resources of its steps or none, and a task of its own' : '';
   return `reelhost: ${naming(step, 'failed', message).replace(/\s+/g, ' ')}${advice}`;

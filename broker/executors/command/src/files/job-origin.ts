@@ -1,4 +1,5 @@
 /** Asks the broker who submitted a job, and when. */
+import type { LocalJobView } from '@reelhost/engine/internal';
 import { BrokerClient, type TaskContext } from '@reelhost/sdk';
 import { pathOf } from './path-arguments.js';
 
@@ -91,6 +92,16 @@ export async function submittedAt(socketPath: string | undefined, jobId: string)
     let job: JobFacts = { parent: jobId };
     while (typeof job.parent === 'string') job = (await client.inspect('job', { id: job.parent })).data as JobFacts;
     return job.created_at ?? 0;
+  } finally {
+    await client.close();
+  }
+}
+
+/** @throws if the broker cannot say */
+export async function viewOf(socketPath: string | undefined, jobId: string): Promise<LocalJobView> {
+  const client = await BrokerClient.connect({ socketPath });
+  try {
+    return (await client.inspect('job', { id: jobId })).data as LocalJobView;
   } finally {
     await client.close();
   }

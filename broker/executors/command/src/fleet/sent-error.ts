@@ -1,6 +1,6 @@
 /** Turns a failure on the way to or from a runner into the error of the sender's job, with advice for its owner. */
 
-import { EngineError, OpFailed, Refused } from '@reelhost/engine';
+import { Cancelled, EngineError, OpFailed, Refused } from '@reelhost/engine';
 import { fileErrorMessage, fullDiskCode } from '@reelhost/protocol/internal';
 import { TaskError } from '@reelhost/sdk';
 
@@ -23,6 +23,8 @@ export function taskErrorOf(cause: unknown, { gateway, tokenFile, maxOutputBytes
     const advice = cause.detail === undefined ? `; ${TOKEN_ADVICE}` : `: ${cause.detail}`;
     return new TaskError(cause.code, `${gateway} does not accept the token in ${tokenFile}${advice}`, { cause });
   }
+  if (cause instanceof Cancelled && cause.byOperator)
+    return new TaskError(cause.code, cause.message, { final: true, details: { byOperator: true }, cause });
   if (cause instanceof EngineError) return new TaskError(cause.code, cause.message, { cause });
   if ((cause as NodeJS.ErrnoException).syscall === undefined) throw cause;
   const type = fullDiskCode(cause) === undefined ? 'file_error' : 'disk_full';

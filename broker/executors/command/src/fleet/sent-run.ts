@@ -5,11 +5,15 @@
  */
 
 import type { GatewayContact } from '@reelhost/daemon/contracts/gateway-contact';
+import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { jobFolder, outputDirOf } from '@reelhost/daemon/output/pieces';
 import type { Engine } from '@reelhost/engine';
+import { localJob } from '@reelhost/engine/internal';
 import { fileErrorMessage, fullDiskCode, TASK_OP_PREFIX } from '@reelhost/protocol/internal';
 import { type JsonObject, type RawJson, raw, type TaskContext, TaskError } from '@reelhost/sdk';
 import { Delivery } from '../files/delivery.js';
 import { slashAdvice } from '../files/job-files.js';
+import { viewOf } from '../files/job-origin.js';
 import { aliasOf, extensionOf, outFolderOf, outNameOf, plainName } from '../files/out-name.js';
 import { pathOf } from '../files/path-arguments.js';
 import type { InputTask } from './inputs/sent-inputs.js';
@@ -48,6 +52,7 @@ interface Run {
   readonly request: TaskRequest;
   readonly delivery: Delivery | undefined;
   readonly output: SentOutput;
+  readonly local: ReturnType<typeof localJob>;
 }
 
 /** @throws TaskError */
@@ -57,9 +62,10 @@ export async function runSent(task: SentTask, args: JsonObject, job: TaskContext
   const sent = sendAndDeliver(task, args, job, output).finally(unwatch);
   const { resultJson, error, isCommand } = await sent.catch((cause: unknown) => {
     job.signal.throwIfAborted();
-    const { code, message, final } = taskErrorOf(cause, task, output.host);
+    const { code, message, final, details: own } = taskErrorOf(cause, task, output.host);
     // Mark standard output as unknown, so that a dependent job does not mistake the missing output for an empty one.
-    throw new TaskError(code, message, { final, cause, details: { stdoutUnknown: true, sentTo: task.gateway } });
+    const details = { ...own, stdoutUnknown: true, sentTo: task.gateway };
+    throw new TaskError(code, message, { final, cause, details });
   });
   if (error === undefined) return raw(resultJson);
   const { type, message, retryable, details } = error;
@@ -88,7 +94,11 @@ async function sendAndDeliver(
   const delivery = out === undefined ? undefined : new Delivery(out, files.guard, job, task.replace);
   try {
     await delivery?.prepare();
-    const sent = await task.sender.send(remoteRunOf({ task, files, request, delivery, output }), job);
+    const stateDir = stateDirOf(job.terms);
+    // Go on if the broker is down, because it may have stopped just after it started this job.
+    const view = await viewOf(task.socket, job.jobId).catch(() => ({}));
+    const local = localJob(job.jobId, view, stateDir && jobFolder(outputDirOf(stateDir), job.jobId));
+    const sent = await task.sender.send(remoteRunOf({ task, files, request, delivery, output, local }), job);
     const reply = out === undefined ? sent : withRealName(sent, outNameOf(out));
     output.write(reply);
     output.warn(files.warnings);
@@ -114,14 +124,14 @@ async function sendAndDeliver(
   }
 }
 
-function remoteRunOf({ task, files, request, delivery, output }: Run): RemoteRun {
+function remoteRunOf({ task, files, request, delivery, output, local }: Run): RemoteRun {
   const op = TASK_OP_PREFIX + task.name;
   const name = files.name === undefined ? task.name : `${task.name} ${files.name}`;
   const requires = { ops: [op], ...(task.labels.length > 0 && { labels: task.labels }) };
   return {
     op,
     engine: () => task.engine(),
-    options: { name, requires, maxOutputBytes: task.maxOutputBytes },
+    options: { name, requires, maxOutputBytes: task.maxOutputBytes, ...local },
     output,
     stage: (session) => files.stage(session),
     run: async (session) => readReply(await session.op(op, request, { replay: false }), task),
