@@ -1,6 +1,7 @@
 /** Renders a button that calls the API. With `question`, it first asks for confirmation of the irreversible action. */
 import type { JSX } from 'preact';
-import { useRef, useState } from 'preact/hooks';
+import { useRef } from 'preact/hooks';
+import { useAction } from './action.ts';
 import { change } from './calls.ts';
 
 export function Act({
@@ -18,15 +19,15 @@ export function Act({
   disabled?: boolean;
 }): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null);
-  const [isBusy, setBusy] = useState(false);
-  const [problem, setProblem] = useState('');
+  const { isBusy, problem, run } = useAction(name);
   const send = (): void => {
     dialog.current?.close();
-    setBusy(true);
-    setProblem('');
-    change(...call)
-      .catch(({ message }: Error) => setProblem(message))
-      .finally(() => setBusy(false));
+    run(() => change(...call));
+  };
+  const press = (): void => {
+    if (disabled || isBusy) return;
+    if (question === undefined) send();
+    else dialog.current?.showModal();
   };
   return (
     <>
@@ -34,8 +35,9 @@ export function Act({
         type="button"
         class="quiet"
         aria-label={`${name}: ${about}`}
-        disabled={disabled || isBusy}
-        onClick={() => (question === undefined ? send() : dialog.current?.showModal())}
+        // The attribute `disabled` would take the keyboard's focus away.
+        aria-disabled={disabled || isBusy}
+        onClick={press}
       >
         {name}
       </button>

@@ -1,7 +1,7 @@
 /**
  * Sends the dashboard's requests to its gateway. All URLs are relative, so a proxy may serve the dashboard at any path.
  */
-import type { Fleet } from '../src/core/fleet.ts';
+import { DATABASE_TROUBLE, type Fleet } from '../src/core/fleet.ts';
 
 /** The fleet's status as last received. `trouble` says why it is out of date, or is null. */
 export type Seen = Fleet & { readonly at: number; readonly trouble: string | null };
@@ -11,8 +11,14 @@ export class Refused extends Error {
   constructor(
     readonly status: number,
     message: string,
+    readonly code?: string,
   ) {
     super(message);
+  }
+
+  /** Whether the gateway or its database was unavailable. A proxy answers 502 or 504 for an unavailable gateway. */
+  get isOutage(): boolean {
+    return [0, 502, 503, 504].includes(this.status);
   }
 }
 
@@ -23,16 +29,24 @@ export async function change(method: 'POST' | 'PUT' | 'DELETE', path: string, bo
 
 /** Reads from the API. @throws {Refused} */
 export async function read<T>(path: string): Promise<T> {
-  return (await (await call(`api/${path}`, { signal: AbortSignal.timeout(SILENT_MS) })).json()) as T;
+  return (await (await call(`api/${path}`)).json()) as T;
 }
 
-async function call(path: string, init: RequestInit): Promise<Response> {
-  const response = await fetch(`page/${path}`, init).catch(() => {
-    throw new Refused(0, 'The gateway does not answer.');
+/** Checks the login. Returns the error, or undefined if the login holds. */
+export async function checkLogin(): Promise<Refused | undefined> {
+  return await call('session').then(
+    () => undefined,
+    (error: Refused) => error,
+  );
+}
+
+async function call(path: string, init: RequestInit = {}): Promise<Response> {
+  const response = await fetch(`page/${path}`, { ...init, signal: AbortSignal.timeout(SILENT_MS) }).catch(() => {
+    throw new Refused(0, 'the gateway does not answer');
   });
   if (response.ok) return response;
-  const { message } = (await response.json().catch(() => ({}))) as { message?: string };
-  throw new Refused(response.status, message ?? `The gateway replied ${response.status}.`);
+  const { message, error } = (await response.json().catch(() => ({}))) as { message?: string; error?: string };
+  throw new Refused(response.status, message ?? `the reply has the status ${response.status}`, error);
 }
 
 /**
@@ -40,7 +54,7 @@ async function call(path: string, init: RequestInit): Promise<Response> {
  * retry.
  */
 export interface Listener {
-  readonly news: (change: Partial<Seen> & Pick<Seen, 'at'>) => void;
+  readonly news: (change: Partial<Seen>) => void;
   readonly lost: (since: number) => void;
   readonly loggedOut: () => void;
 }
@@ -57,7 +71,9 @@ export function follow(find: string, most: number, { news, lost, loggedOut }: Li
   const address = `page/events?${new URLSearchParams({ find, most: String(most) })}`;
   let heardAt = Date.now();
   const watch = setInterval(() => {
-    if (source?.readyState !== EventSource.CLOSED && Date.now() - heardAt > SILENT_MS) void again();
+    if (source?.readyState === EventSource.CLOSED || Date.now() - heardAt <= SILENT_MS) return;
+    lost(heardAt);
+    void again();
   }, AGAIN_MS);
   const open = (): void => {
     source = new EventSource(address);
@@ -73,14 +89,14 @@ export function follow(find: string, most: number, { news, lost, loggedOut }: Li
   };
   const again = async (): Promise<void> => {
     source?.close();
-    lost(heardAt);
-    // Check whether the user is still logged in, because `EventSource` does not report why it failed.
-    const status = await fetch('page/session', { signal: AbortSignal.timeout(SILENT_MS) }).then(
-      (response) => response.status,
-      () => 0,
-    );
+    // Check the login, because `EventSource` does not report why it failed.
+    const error = await checkLogin();
     if (isOver) return;
-    if (status === 401) return loggedOut();
+    if (error?.status === 401) return loggedOut();
+    if (error?.code === 'database_unavailable') {
+      heardAt = Date.now();
+      news({ trouble: DATABASE_TROUBLE });
+    } else lost(heardAt);
     timer = setTimeout(open, AGAIN_MS);
   };
   open();

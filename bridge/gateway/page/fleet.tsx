@@ -1,25 +1,27 @@
 /** Renders the dashboard from the gateway's live updates. It stores no data of its own. */
 import { type JSX, render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { change, follow, type Seen } from './calls.ts';
+import { IsDown } from './action.ts';
+import { checkLogin, follow, type Seen } from './calls.ts';
 import './fleet.css';
 import { WithJobDetails } from './job-details.tsx';
 import { Jobs } from './jobs.tsx';
 import { Failures, InWork, Machines, Queue } from './lists.tsx';
-import { Login } from './login.tsx';
+import { Login, LogOut, logInByLink } from './login.tsx';
+import { FEW, ListView } from './table.tsx';
 import { age, count } from './words.ts';
 
-const FEW = 50;
 const MANY = 500;
 /** The debounce delay of the search box, so that typing causes one request instead of one for each letter. */
 const TYPING_MS = 250;
 
 function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
-  const [seen, setSeen] = useState<Partial<Seen>>({});
+  const [seen, setSeen] = useState<Partial<Seen & { find: string }>>({});
   /** How far the gateway's clock is ahead of ours. */
   const [skew, setSkew] = useState(0);
   const [find, setFind] = useState('');
-  const [isLong, setLong] = useState(false);
+  const [long, setLong] = useState<readonly string[]>([]);
+  const isLong = long.length > 0;
   const [lostAt, setLostAt] = useState<number>();
   const [now, setNow] = useState(Date.now());
   useEffect(() => {
@@ -32,8 +34,8 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
       () => {
         stop = follow(find, isLong ? MANY : FEW, {
           news: (news) => {
-            setSeen((before) => ({ ...before, ...news }));
-            setSkew(news.at - Date.now());
+            setSeen((before) => ({ ...before, ...news, ...(news.counts && { find }) }));
+            if (news.at !== undefined) setSkew(news.at - Date.now());
             setLostAt(undefined);
           },
           lost: (since) => setLostAt((before) => before ?? since),
@@ -48,13 +50,16 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
     };
   }, [find, isLong]);
 
-  const { counts, taskQueue: queue, machines, work, failures, trouble } = seen;
+  const { counts, taskQueue: queue, machines, revoked, work, failures, trouble } = seen;
   const at = now + skew;
+  const isDown = lostAt !== undefined || Boolean(trouble);
+  // The lists keep the rows of the previous search until the gateway answers.
+  const isFiltered = `${find}${seen.find ?? ''}`.trim() !== '';
   return (
-    <>
+    <IsDown.Provider value={isDown}>
       <header>
         <h1>Fleet</h1>
-        <p>{counts === undefined ? 'Connecting …' : summary(counts)}</p>
+        <p>{counts === undefined ? !isDown && 'Connecting …' : summary(counts)}</p>
         <input
           type="search"
           aria-label="Show only rows with this text"
@@ -63,28 +68,23 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
           value={find}
           onInput={(event) => setFind(event.currentTarget.value)}
         />
-        <button type="button" class="quiet" onClick={() => void change('POST', 'logout').finally(loggedOut)}>
-          Log out
-        </button>
+        <LogOut done={loggedOut} />
       </header>
       <p role="status">{lostAt === undefined ? trouble : lost(lostAt, now)}</p>
-      {counts && queue && machines && work && failures && (
-        <main class={lostAt === undefined && !trouble ? '' : 'old'}>
-          <WithJobDetails>
-            <InWork part={work} now={at} />
-            <Queue part={queue} now={at} />
-            <Machines part={machines} now={at} />
-            <Failures part={failures} now={at} />
-            {[queue, machines, work, failures].some(({ total, list }) => total > list.length) && !isLong && (
-              <button type="button" onClick={() => setLong(true)}>
-                Show longer lists
-              </button>
-            )}
-            <Jobs find={find.trim()} now={at} />
-          </WithJobDetails>
+      {counts && queue && machines && revoked && work && failures && (
+        <main class={isDown ? 'old' : ''}>
+          <ListView.Provider value={{ isFiltered, long, setLong }}>
+            <WithJobDetails>
+              <InWork part={work} now={at} />
+              <Queue part={queue} now={at} />
+              <Machines part={machines} revoked={revoked} now={at} />
+              <Failures part={failures} now={at} />
+              <Jobs find={find.trim()} now={at} />
+            </WithJobDetails>
+          </ListView.Provider>
         </main>
       )}
-    </>
+    </IsDown.Provider>
   );
 }
 
@@ -108,20 +108,22 @@ function summary(counts: Seen['counts']): string {
 
 function App(): JSX.Element | null {
   const [isOpen, setOpen] = useState<boolean>();
+  const [linkProblem, setLinkProblem] = useState('');
   useEffect(() => {
-    // A login link has its key in the fragment. Send it only to the gateway, and remove it from the browser's history.
-    const key = location.hash.slice(1);
-    history.replaceState(null, '', location.pathname);
-    const login = key === '' ? Promise.resolve() : change('POST', 'login', { token: key }).catch(() => undefined);
-    void login
-      .then(() => fetch('page/session'))
-      .then(
-        ({ status }) => setOpen(status !== 401),
-        () => setOpen(true),
-      );
+    const enter = async (): Promise<void> => {
+      setLinkProblem(await logInByLink());
+      setOpen((await checkLogin())?.status !== 401);
+    };
+    // A link that is pasted into this tab changes only the fragment, so the browser does not load the page again.
+    addEventListener('hashchange', enter);
+    void enter();
   }, []);
+  const loggedOut = (): void => {
+    setLinkProblem('');
+    setOpen(false);
+  };
   if (isOpen === undefined) return null;
-  return isOpen ? <Page loggedOut={() => setOpen(false)} /> : <Login done={() => setOpen(true)} />;
+  return isOpen ? <Page loggedOut={loggedOut} /> : <Login done={() => setOpen(true)} linkProblem={linkProblem} />;
 }
 
 render(<App />, document.body);

@@ -6,7 +6,7 @@ import { Act } from './act.tsx';
 import { read } from './calls.ts';
 import { membershipOf } from './groups.ts';
 import { usePolled } from './polling.ts';
-import { reasonOf, stateOf } from './words.ts';
+import { reasonOf, sequelOf, stateOf } from './words.ts';
 
 type Named = Pick<JobSummary, 'id' | 'name' | 'sender' | 'jobType' | 'executionId'> & { readonly task?: string | null };
 type Detailed = JobSummary & { readonly requires: object; readonly failures: readonly FailureDetail[] };
@@ -93,6 +93,7 @@ function factsOf(job: Detailed): Record<string, string | null> {
   return {
     State: stateOf(job),
     Reason: reasonOf(job),
+    Afterwards: sequelOf(job),
     Job: job.id,
     Execution: job.executionId,
     ...(job.task == null ? { Type: job.jobType } : { Task: job.task }),

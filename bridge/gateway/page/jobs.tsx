@@ -1,13 +1,13 @@
 /** Renders the list of all jobs, a page at a time. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { JobPage } from '../src/core/history.ts';
+import type { JobPage, JobTotal } from '../src/core/history.ts';
 import { read } from './calls.ts';
 import { grouped } from './groups.ts';
 import { CancelJob, JobName } from './job-details.tsx';
 import { usePolled } from './polling.ts';
 import { Cell, List } from './table.tsx';
-import { age, reasonOf, stateOf } from './words.ts';
+import { age, reasonOf, sequelOf, stateOf } from './words.ts';
 
 const FILTERS = ['All', 'Waiting', 'Running', 'Finished', 'Succeeded', 'Failed', 'Cancelled'];
 const PAGE_SIZE = 25;
@@ -26,12 +26,15 @@ export function Jobs({ find, now }: { find: string; now: number }): JSX.Element 
   const { value, problem } = usePolled(`${query} ${cursor}`, () => loadPage(query, cursor));
   const next = value?.next ?? null;
   const none = next === null ? 'No job matches.' : 'No match so far. "Older" searches further back.';
+  const empty = value !== undefined ? none : problem === undefined ? 'Loading …' : '';
   return (
     <List
       title="Jobs"
       groups={grouped}
       part={{ total: 0, list: value?.jobs ?? [] }}
-      empty={value === undefined ? 'Loading …' : none}
+      size={value === undefined ? '' : sizeOf(value)}
+      empty={empty}
+      unmatched={empty}
       heads={{ Job: '27%', Runner: '15%', State: '10%', Reason: '33%', Age: '7%', '': '8%' }}
       row={(job) => (
         <tr key={job.id}>
@@ -42,6 +45,7 @@ export function Jobs({ find, now }: { find: string; now: number }): JSX.Element 
           <Cell name="State">{stateOf(job)}</Cell>
           <Cell name="Reason">
             <span class={job.error === null || job.error.code === 'handed_back' ? 'soft' : 'bad'}>{reasonOf(job)}</span>
+            {job.hasLaterAttempt && <p class="soft">{sequelOf(job)}</p>}
           </Cell>
           <Cell name="Age">{age(job.createdAt, now)}</Cell>
           <Cell name="">{job.finishedAt === null && <CancelJob job={job} disabled={job.cancel !== null} />}</Cell>
@@ -55,26 +59,36 @@ export function Jobs({ find, now }: { find: string; now: number }): JSX.Element 
           </button>
         ))}
         <span class="bad">{problem}</span>
-        {cursors.length > 0 && (
-          <button type="button" class="quiet" onClick={() => setPaged({ query, cursors: cursors.slice(0, -1) })}>
-            Newer
+        {[
+          { name: 'Newer', to: cursors.length > 0 && cursors.slice(0, -1) },
+          { name: 'Older', to: next !== null && [...cursors, next] },
+        ].map(({ name, to }) => (
+          <button
+            key={name}
+            type="button"
+            class="quiet"
+            aria-disabled={!to}
+            onClick={() => to && setPaged({ query, cursors: to })}
+          >
+            {name}
           </button>
-        )}
-        {next !== null && (
-          <button type="button" class="quiet" onClick={() => setPaged({ query, cursors: [...cursors, next] })}>
-            Older
-          </button>
-        )}
+        ))}
       </nav>
     </List>
   );
 }
 
-async function loadPage(query: string, cursor: string): Promise<JobPage> {
+function sizeOf({ total, isExact, jobs }: JobPage & JobTotal): string {
+  // A page's search goes further back than that of the total.
+  return isExact ? total.toLocaleString('en') : `at least ${Math.max(total, jobs.length).toLocaleString('en')}`;
+}
+
+async function loadPage(query: string, cursor: string): Promise<JobPage & JobTotal> {
   let page: JobPage = { jobs: [], next: cursor };
   for (let sent = 0; sent < MAX_REQUESTS && page.next !== null && page.jobs.length < PAGE_SIZE; sent += 1) {
     const more: JobPage = await read(`jobs?${query}&limit=${PAGE_SIZE - page.jobs.length}&cursor=${page.next}`);
     page = { jobs: [...page.jobs, ...more.jobs], next: more.next };
   }
-  return page;
+  if (cursor === '' && page.next === null) return { ...page, total: page.jobs.length, isExact: true };
+  return { ...page, ...(await read<JobTotal>(`total?${query}`)) };
 }

@@ -1,11 +1,11 @@
 /** Renders the lists of running jobs, the queue, the runners and the recent failures. */
 import { Fragment, type JSX } from 'preact';
-import type { Failure, Machine, Part, TaskQueueRow, Work } from '../src/core/fleet.ts';
+import type { Failure, Machine, Part, Revoked, TaskQueueRow, Work } from '../src/core/fleet.ts';
 import { Act } from './act.tsx';
 import { grouped } from './groups.ts';
 import { CancelJob, JobName } from './job-details.tsx';
 import { Cell, List } from './table.tsx';
-import { advice, age, count, doing, pace, STATES, timeLeft } from './words.ts';
+import { advice, age, count, doing, pace, STATES, sequelOf, timeLeft } from './words.ts';
 
 export function InWork({ part, now }: { part: Part<Work>; now: number }): JSX.Element {
   return (
@@ -71,14 +71,23 @@ export function Queue({ part, now }: { part: Part<TaskQueueRow>; now: number }):
   );
 }
 
-export function Machines({ part, now }: { part: Part<Machine>; now: number }): JSX.Element {
+export function Machines({
+  part,
+  revoked,
+  now,
+}: {
+  part: Part<Machine>;
+  revoked: Part<Revoked>;
+  now: number;
+}): JSX.Element {
   return (
     <List
       title="Runners"
-      part={part}
-      empty="No runner has connected yet."
-      heads={{ Name: '14%', Organisation: '10%', State: '27%', Jobs: '7%', Activity: '13%', Version: '14%', '': '15%' }}
+      part={{ total: part.total + revoked.total, list: [...part.list, ...revoked.list] }}
+      empty="The fleet has no runner."
+      heads={{ Name: '14%', Organisation: '10%', State: '34%', Jobs: '13%', Version: '14%', '': '15%' }}
       row={(machine) => {
+        if (machine.state === 'revoked') return <RevokedRow key={machine.key} runner={machine} now={now} />;
         const { key, name, kind, orgId, isPaused, slots, jobs, doing: first, version, ffmpegVersion } = machine;
         return (
           <tr key={key}>
@@ -92,9 +101,9 @@ export function Machines({ part, now }: { part: Part<Machine>; now: number }): J
               <Problems machine={machine} now={now} />
             </Cell>
             <Cell name="Jobs">
-              {jobs} of {slots}
+              {jobs}&nbsp;of&nbsp;{slots}
+              {first !== null && <p class="soft">{doing(first)}</p>}
             </Cell>
-            <Cell name="Activity">{first === null ? '' : doing(first)}</Cell>
             <Cell name="Version">
               {version}
               {ffmpegVersion && ffmpegVersion !== 'none' && <p class="soft">ffmpeg {ffmpegVersion}</p>}
@@ -119,6 +128,22 @@ export function Machines({ part, now }: { part: Part<Machine>; now: number }): J
         );
       }}
     />
+  );
+}
+
+function RevokedRow({ runner, now }: { runner: Revoked; now: number }): JSX.Element {
+  return (
+    <tr>
+      <Cell name="Name">
+        <span title={runner.key}>{runner.name}</span>
+      </Cell>
+      <Cell name="Organisation">{runner.orgId}</Cell>
+      <td data-name="State" colSpan={4}>
+        <p>
+          <i class="away" /> revoked <Since at={runner.since} now={now} />
+        </p>
+      </td>
+    </tr>
   );
 }
 
@@ -178,14 +203,19 @@ function Problems({ machine, now }: { machine: Machine; now: number }): JSX.Elem
                 {count(quarantine.failures, 'job')}
                 {task === undefined ? '' : ` of ${task}`} failed in a row. <b>{quarantine.code}</b> {quarantine.message}
               </p>
-              <span class="soft">
+              <p class="soft">
                 {Date.parse(quarantine.until) > now
                   ? `Gets a test job in ${timeLeft(quarantine.until, now)}.`
                   : 'Gets one job at a time until one succeeds.'}
-              </span>{' '}
-              <Act call={['DELETE', `api/runners/${encodeURIComponent(key)}/quarantine`]} name="Release" about={name} />
+              </p>
             </>
           ),
+      )}
+      {quarantines.some(({ quarantine }) => quarantine !== null) && (
+        <div>
+          <Act call={['DELETE', `api/runners/${encodeURIComponent(key)}/quarantine`]} name="Release" about={name} />{' '}
+          <span class="soft">ends all quarantines of this runner.</span>
+        </div>
       )}
       {offersNothing && (
         <p class="bad">
@@ -210,6 +240,7 @@ export function Failures({ part, now }: { part: Part<Failure>; now: number }): J
       title="Recent failures"
       groups={grouped}
       part={part}
+      few={5}
       empty="Nothing has failed."
       heads={{ Job: '27%', Runner: '15%', Reason: '50%', Age: '8%' }}
       row={(failure) => (
@@ -221,13 +252,7 @@ export function Failures({ part, now }: { part: Part<Failure>; now: number }): J
           <Cell name="Reason">
             {failure.op} <b>{failure.code}</b> {failure.message}
             <p class="soft">
-              {advice(failure)}
-              {failure.reason === 'runner' && (
-                <>
-                  {' '}
-                  <code>reelhost doctor</code> may name the cause.
-                </>
-              )}
+              {sequelOf(failure)} {advice(failure)}
             </p>
           </Cell>
           <Cell name="Age">{age(failure.at, now)}</Cell>

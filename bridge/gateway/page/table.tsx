@@ -1,12 +1,26 @@
 /** Renders the table that every list of the dashboard uses. */
-import type { ComponentChildren, JSX } from 'preact';
+import { type ComponentChildren, createContext, type JSX } from 'preact';
+import { useContext, useLayoutEffect, useRef } from 'preact/hooks';
 import type { Part } from '../src/core/fleet.ts';
 import type { Group } from './groups.ts';
+
+/** The rows of a list until the user asks for more. */
+export const FEW = 50;
+
+/** `isFiltered` says whether Find has a text, and `long` has the titles of the lists that the user has expanded. */
+export const ListView = createContext({
+  isFiltered: false,
+  long: [] as readonly string[],
+  setLong: (_titles: readonly string[]): void => undefined,
+});
 
 export function List<T>({
   title,
   part,
+  few = FEW,
+  size,
   empty,
+  unmatched = 'Nothing here matches.',
   heads,
   row,
   groups,
@@ -14,10 +28,13 @@ export function List<T>({
 }: {
   title: string;
   part: Part<T>;
+  few?: number;
+  /** Replaces the number of rows beside the title. */
+  size?: string;
   empty: string;
-  /**
-   * The name and width of each column. The widths are fixed, so that the layout does not shift when the rows change.
-   */
+  /** Replaces `empty` while Find has a text. */
+  unmatched?: string;
+  /** The name and width of each column. A column gets more only if a word would not fit, so the layout rarely shifts. */
   heads: Readonly<Record<string, string>>;
   row: (one: T) => ComponentChildren;
   /** Puts rows under headings. */
@@ -25,7 +42,17 @@ export function List<T>({
   /** Controls above the table. */
   children?: ComponentChildren;
 }): JSX.Element {
-  const { total, list } = part;
+  const { isFiltered, long, setLong } = useContext(ListView);
+  const isLong = long.includes(title);
+  const { total } = part;
+  const list = isLong ? part.list : part.list.slice(0, few);
+  const section = useRef<HTMLElement>(null);
+  const focused = section.current?.contains(document.activeElement) ? (document.activeElement as HTMLElement) : null;
+  // A control loses the focus when its row moves or goes. Without this, the keyboard would start again at the top.
+  useLayoutEffect(() => {
+    if (focused === null || document.activeElement !== document.body) return;
+    (focused.isConnected ? focused : section.current)?.focus({ preventScroll: true });
+  });
   const rowsOf = (group: Group<T>): ComponentChildren[] => [
     group.title !== undefined && (
       <tr key={group.key} class="group">
@@ -35,13 +62,28 @@ export function List<T>({
     ...group.rows.map(row),
   ];
   return (
-    <section aria-label={title}>
-      <h2>
-        {title} <small>{total > list.length ? `${list.length} of ${total.toLocaleString('en')}` : total || ''}</small>
-      </h2>
+    <section ref={section} aria-label={title} tabIndex={-1}>
+      <div class="title">
+        <h2>
+          {title}{' '}
+          <small>
+            {size ?? (total > list.length ? `${list.length} of ${total.toLocaleString('en')}` : total || '')}
+          </small>
+        </h2>
+        {total > few && (
+          <button
+            type="button"
+            class="quiet"
+            aria-label={`${isLong ? 'Show fewer' : 'Show more'}: ${title}`}
+            onClick={() => setLong(isLong ? long.filter((one) => one !== title) : [...long, title])}
+          >
+            {isLong ? 'Show fewer' : 'Show more'}
+          </button>
+        )}
+      </div>
       {children}
       {list.length === 0 ? (
-        <p class="soft">{empty}</p>
+        <p class="soft">{isFiltered ? unmatched : empty}</p>
       ) : (
         <table>
           <thead>

@@ -61,25 +61,33 @@ export function stateOf({ state, cancel, finishedAt, error }: JobSummary): strin
   return state === 'Queued' ? 'waiting' : state === 'Assigned' ? 'starting' : state.toLowerCase();
 }
 
+const GONE_ON = 'The job has gone on elsewhere, in a later attempt.';
+
 /** Why a job failed, waits or was cancelled. */
 export function reasonOf({ error, waiting, cancel }: JobSummary): string {
-  if (error?.code === 'handed_back')
-    return `${error.message}. Nothing failed: its engine client can continue the work in a new job.`;
+  if (error?.code === 'handed_back') return `${error.message}. Nothing failed.`;
   if (error !== null) return `${error.op ?? ''} ${error.code}: ${error.message}`.trim();
+  if (cancel?.by !== undefined) return cancel.by === 'timeout' ? 'for a timeout' : `by the ${cancel.by}`;
   if (cancel?.why === 'abandoned') return 'abandoned by its engine client';
   return waiting?.message ?? (cancel?.why === 'cancelled' ? '' : (cancel?.why ?? ''));
 }
 
-/**
- * Returns advice on what to do after a failure. If the runner is quarantined for the job's task, the advice is to check
- * that runner, even if the failure was attributed to the input.
- */
-export function advice({ reason, machine, task, taskQuarantine }: Failure): string {
-  const lost = `${machine ?? 'The runner'} became unreachable during the job.`;
-  if (taskQuarantine != null) {
-    const quarantined = `${machine} is quarantined for the task ${task} (${taskQuarantine.code}). Check the task on that runner.`;
-    return reason === 'platform' ? `${lost} ${quarantined}` : quarantined;
-  }
-  if (reason === 'input') return 'Fix the input or the arguments, then submit the job again.';
-  return reason === 'runner' ? `Check ${machine ?? 'the runner'}.` : lost;
+export function sequelOf({ hasLaterAttempt }: { readonly hasLaterAttempt: boolean }): string {
+  return hasLaterAttempt ? GONE_ON : '';
+}
+
+/** The codes that name a fault in the input or the arguments. The class `input` does not, because it is the default. */
+const BAD_INPUT =
+  /^(?:invalid_args|no_video|no_audio|unknown_preset|input_(?:unreadable|incomplete|damaged|unsupported|too_large))$/;
+/** From this exit code on, the program could not start or was killed. */
+const SHELL_EXIT = 126;
+
+/** Returns what to do after a failure, but only as far as the attempt's own record shows the cause. */
+export function advice({ reason, code, machine, endedJob, hasLaterAttempt }: Failure): string {
+  if (reason === 'runner' && (code === 'disk_full' || code.endsWith('_unavailable')))
+    return `Check ${machine ?? 'the runner'}, for example with "reelhost doctor".`;
+  if (reason !== 'input' || !endedJob || hasLaterAttempt) return '';
+  if (BAD_INPUT.test(code)) return 'Fix the input or the arguments, then submit the job again.';
+  const isOwnExit = Number(/^exit_(\d+)$/.exec(code)?.[1]) < SHELL_EXIT;
+  return isOwnExit ? 'Fix the input or the arguments if this message blames them.' : '';
 }

@@ -89,6 +89,11 @@ export interface Machine {
   readonly doing: Doing | null;
 }
 
+/** A host that was revoked within the last day. */
+export interface Revoked extends Pick<Machine, 'key' | 'name' | 'orgId' | 'since'> {
+  readonly state: 'revoked';
+}
+
 /** A job that is assigned to a runner. */
 export interface Work extends Doing {
   readonly jobId: string;
@@ -125,6 +130,10 @@ export interface Failure {
   readonly reason: 'input' | 'runner' | 'platform';
   readonly code: string;
   readonly message: string;
+  /** False for a failed op with which its job has not ended. */
+  readonly endedJob: boolean;
+  /** Whether a newer job has the same execution id and step id. */
+  readonly hasLaterAttempt: boolean;
   /** The runner's current quarantine for the job's task, or null. */
   readonly taskQuarantine?: Quarantine<string> | null;
 }
@@ -134,6 +143,7 @@ export interface Snapshot {
   readonly queue: readonly QueueRow[];
   readonly taskQueue: readonly TaskQueueRow[];
   readonly machines: readonly Machine[];
+  readonly revoked: readonly Revoked[];
   readonly work: readonly Work[];
   readonly failures: readonly Failure[];
   readonly candidates?: readonly Candidate[];
@@ -155,6 +165,7 @@ export interface Fleet {
   /** The same jobs as in `queue`, with a row for each task. */
   readonly taskQueue: Part<TaskQueueRow>;
   readonly machines: Part<Machine>;
+  readonly revoked: Part<Revoked>;
   readonly work: Part<Work>;
   readonly failures: Part<Failure>;
 }
@@ -165,17 +176,20 @@ export interface Question {
   readonly most: number;
 }
 
+/** What the dashboard shows during an outage of the database. */
+export const DATABASE_TROUBLE = 'The database is unavailable. Anything below may be out of date.';
+
 /** The default number of rows in each list. */
 export const USUAL_ROWS = 50;
 export const MOST_ROWS = 1_000;
 
 export function viewOf(snapshot: Snapshot, { find, most }: Question): Fleet {
-  const wanted = find.trim().toLowerCase();
+  const wanted = folded(find.trim());
   const part = <T extends object>(rows: readonly T[]): Part<T> => {
     const found = wanted === '' ? rows : rows.filter((row) => has(row, wanted));
     return { total: found.length, list: found.slice(0, most) };
   };
-  const { queue, taskQueue, machines, work, failures } = snapshot;
+  const { queue, taskQueue, machines, revoked, work, failures } = snapshot;
   const counts = {
     online: 0,
     paused: 0,
@@ -201,14 +215,21 @@ export function viewOf(snapshot: Snapshot, { find, most }: Question): Fleet {
     queue: part(queue),
     taskQueue: part(taskQueue),
     machines: part(machines),
+    revoked: part(revoked),
     work: part(work),
     failures: part(failures),
   };
 }
 
-function has(row: { readonly causes?: readonly Cause[] }, wanted: string): boolean {
-  const values = [...Object.values(row), ...(row.causes ?? []).map(({ text }) => text)];
-  return values.some((value) => typeof value === 'string' && value.toLowerCase().includes(wanted));
+function has(row: Partial<Pick<Machine, 'causes' | 'tasks'>>, wanted: string): boolean {
+  const { causes = [], tasks = [] } = row;
+  const values = [...Object.values(row), ...causes.map(({ text }) => text), ...tasks.map(({ name }) => name)];
+  return values.some((value) => typeof value === 'string' && folded(value).includes(wanted));
+}
+
+/** Normalizes a text for searching. Names are often file names, which macOS stores in decomposed Unicode. */
+export function folded(text: string): string {
+  return text.toLowerCase().normalize();
 }
 
 /** Truncates a text to at most `most` characters, and marks the cut with an ellipsis. */

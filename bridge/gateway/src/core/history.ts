@@ -36,6 +36,14 @@ export interface JobSummary {
   readonly cancel: { readonly reason: string; readonly why: string | null; readonly by?: Canceller } | null;
   readonly error: { readonly code: string; readonly message: string; readonly op?: string } | null;
   readonly waiting: Waiting | null;
+  /** Whether the job has failed or was cancelled, and a newer job has the same execution id and step id. */
+  readonly hasLaterAttempt: boolean;
+}
+
+/** The number of jobs that match a filter. Unless it `isExact`, the count has stopped early and there may be more. */
+export interface JobTotal {
+  readonly total: number;
+  readonly isExact: boolean;
 }
 
 /**

@@ -3,6 +3,7 @@ import { type Capabilities, compareVersions, isJsonObject } from '@reelhost/reel
 import { type Fault, faultOf } from '@reelhost/reelbolt-protocol/faults';
 import { causesOf } from '../core/causes.js';
 import { type Failure, type Machine, type MachineState, type Snapshot, short, type Work } from '../core/fleet.js';
+import { DAY_MS } from '../core/limits.js';
 import { type Quarantine, slotLimitOf } from '../core/quarantine.js';
 import { runnerIdOf as idOf } from '../core/routing.js';
 import { isTaskOp, TASK_OP_PREFIX } from '../core/task-ops.js';
@@ -27,11 +28,16 @@ export interface Sources {
   readonly rows: Awaited<ReturnType<FleetTable['read']>>;
   readonly live: readonly RunnerView[];
   readonly failedOps: readonly (FailedOp & { readonly fault?: Fault })[];
+  /** The ids of the jobs that have a later attempt. */
+  readonly continued: ReadonlySet<string>;
   readonly quarantines?: ReadonlyMap<string, Quarantine>;
   readonly taskQuarantines?: TaskQuarantines;
   readonly minAgentVersion: string | undefined;
   readonly now: number;
 }
+
+/** What the stored failure itself says. */
+type Recorded = Omit<Failure, 'hasLaterAttempt' | 'taskQuarantine'>;
 
 /** A runner's row in the snapshot, and the facts that explain why jobs wait. */
 interface Known {
@@ -44,7 +50,7 @@ export function snapshotOf(sources: Sources): Snapshot {
   const { rows, live, failedOps, now } = sources;
   const runners = new Map(live.map((one) => [`${one.kind === 'Desktop' ? 'device' : 'pool'}:${one.runnerId}`, one]));
   const jobs = new Map(live.flatMap((one) => one.jobs.map((job) => [job.jobId, job])));
-  const names = new Map(rows.machines.map(({ runnerKey, name }) => [runnerKey, name ?? idOf(runnerKey)]));
+  const names = new Map([...rows.machines, ...rows.revoked].map(({ runnerKey, name }) => [runnerKey, name]));
   const nameOf = (runnerKey: string): string => names.get(runnerKey) ?? idOf(runnerKey);
   const here = new Set(
     rows.machines
@@ -62,13 +68,17 @@ export function snapshotOf(sources: Sources): Snapshot {
     machineOf(row, runners.get(row.runnerKey), byMachine.get(row.runnerKey) ?? [], here, sources),
   );
   const candidates = machines.flatMap(({ candidate }) => candidate ?? []);
-  const withQuarantine = (failure: Failure, runnerKey: string | null): Failure => {
+  const completed = (failure: Recorded, runnerKey: string | null): Failure => {
     const ofTasks = runnerKey === null ? undefined : sources.taskQuarantines?.get(runnerKey);
     const quarantine = failure.task == null ? undefined : ofTasks?.get(TASK_OP_PREFIX + failure.task);
-    return { ...failure, taskQuarantine: quarantineView(quarantine) };
+    return {
+      ...failure,
+      hasLaterAttempt: sources.continued.has(failure.jobId),
+      taskQuarantine: quarantineView(quarantine),
+    };
   };
   const failedJobs = rows.failed.map((row) =>
-    withQuarantine(failureOf(row, row.runnerKey === null ? null : nameOf(row.runnerKey)), row.runnerKey),
+    completed(failureOf(row, row.runnerKey === null ? null : nameOf(row.runnerKey)), row.runnerKey),
   );
   const endedItsJob = ({ jobId, op, code }: FailedOp): boolean =>
     failedJobs.some((job) => job.jobId === jobId && job.op === op && job.code === code);
@@ -76,14 +86,21 @@ export function snapshotOf(sources: Sources): Snapshot {
     candidates,
     ...queuesOf(rows.lanes, candidates),
     machines: machines.map(({ machine }) => machine),
+    revoked: rows.revoked
+      .filter(({ revokedAt }) => revokedAt > now - DAY_MS)
+      .map(({ runnerKey: key, orgId, revokedAt }) => ({
+        key,
+        name: short(nameOf(key), NAME_LENGTH),
+        orgId,
+        state: 'revoked',
+        since: time(revokedAt),
+      })),
     work,
     failures: [
       ...failedJobs,
       ...failedOps
         .filter((op) => !endedItsJob(op))
-        .flatMap((op) =>
-          failedOpOf(op, rows.named, nameOf(op.runnerKey)).map((one) => withQuarantine(one, op.runnerKey)),
-        ),
+        .flatMap((op) => failedOpOf(op, rows.named, nameOf(op.runnerKey)).map((one) => completed(one, op.runnerKey))),
     ].sort((a, b) => Date.parse(b.at) - Date.parse(a.at)),
   };
 }
@@ -192,7 +209,7 @@ function workOf(row: HeldRow, machine: string, isHere: boolean, live: JobNow | u
   };
 }
 
-function failureOf(row: FailedRow, machine: string | null): Failure {
+function failureOf(row: FailedRow, machine: string | null): Recorded {
   const { id: jobId, jobType, orgId, executionId, finishedAt } = row;
   const { class: reason, code, message, op } = objectOf(row.failure);
   return {
@@ -209,6 +226,7 @@ function failureOf(row: FailedRow, machine: string | null): Failure {
     reason: reason === 'input' || reason === 'runner' ? reason : 'platform',
     code: short(String(code ?? 'unknown'), NAME_LENGTH),
     message: short(String(message ?? ''), TEXT_LENGTH),
+    endedJob: true,
   };
 }
 
@@ -216,7 +234,7 @@ function failedOpOf(
   { jobId, op, at, code, message, fault = faultOf({ code }) }: Sources['failedOps'][number],
   named: readonly NamedRow[],
   machine: string,
-): Failure[] {
+): Recorded[] {
   const job = named.find(({ id }) => id === jobId);
   if (job === undefined) return [];
   const { jobType, orgId, executionId } = job;
@@ -236,6 +254,7 @@ function failedOpOf(
       reason,
       code: short(code, NAME_LENGTH),
       message: short(message, TEXT_LENGTH),
+      endedJob: false,
     },
   ];
 }

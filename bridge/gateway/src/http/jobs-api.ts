@@ -58,17 +58,23 @@ export async function listJobs(parts: JobsParts, query: URLSearchParams, senderI
   const before = Number(query.get('cursor') || Number.MAX_SAFE_INTEGER);
   if (!Number.isSafeInteger(before) || before < 1) throw bad('cursor must be the "next" of an earlier page');
   const { jobs, next } = await parts.store.history.page({ ...filterOf(query), senderId }, before, limit);
+  const continued = await parts.store.history.withLaterAttempt(jobs.filter(wasCutShort).map(({ id }) => id));
   const reasons = new Map<string, Waiting | null>();
   const summaries: JobSummary[] = [];
   for (const job of jobs) {
     const alike = `${job.state} ${job.lane} ${job.maxOutputBytes}`;
     if (!reasons.has(alike)) reasons.set(alike, await waitingOf(parts, job));
-    summaries.push(summaryOf(job, reasons.get(alike) ?? null));
+    summaries.push(summaryOf(job, reasons.get(alike) ?? null, continued.has(job.id)));
   }
   return json(200, { jobs: summaries, next: next === undefined ? null : String(next) } satisfies JobPage);
 }
 
-function filterOf(query: URLSearchParams): JobFilter {
+function wasCutShort({ state, cancelReason, failure }: Pick<Job, 'state' | 'cancelReason' | 'failure'>): boolean {
+  return state === 'Cancelled' || cancelReason !== null || failure !== null;
+}
+
+/** Parses the filter of the job list. @throws {HttpError} 400 */
+export function filterOf(query: URLSearchParams): JobFilter {
   // Reject unknown parameters. Ignoring a misspelt filter would list every job, and the caller might then cancel them
   // all.
   if ([...query.keys()].some((name) => !LIST_PARAMETERS.includes(name))) {
@@ -79,9 +85,11 @@ function filterOf(query: URLSearchParams): JobFilter {
   const runnerKey = text('runner');
   if (runnerKey !== undefined && runnerIdOf(runnerKey) === runnerKey)
     throw bad('runner must be device:ID or pool:NAME');
-  const states = query.getAll('state').join(',').split(',').filter(Boolean).flatMap(statesOf);
+  const words = query.getAll('state').join(',').split(',').filter(Boolean);
+  const states = words.flatMap(statesOf);
   return {
     states: states.length === 0 ? JOB_STATES : [...new Set(states)],
+    withoutHandedBack: words.includes('failed') && !words.includes('finished') && !words.includes('Failed'),
     name: text('name'),
     executionId: text('executionId'),
     runnerKey,
@@ -99,7 +107,7 @@ function statesOf(word: string): readonly JobState[] {
   return states;
 }
 
-function summaryOf(job: ListedJob, waiting: Waiting | null): JobSummary {
+function summaryOf(job: ListedJob, waiting: Waiting | null, hasLaterAttempt: boolean): JobSummary {
   const runnerId = job.runnerKey === null ? null : runnerIdOf(job.runnerKey);
   return {
     id: job.id,
@@ -119,6 +127,7 @@ function summaryOf(job: ListedJob, waiting: Waiting | null): JobSummary {
     cancel: cancelView(job),
     error: JSON.parse(job.failure ?? 'null'),
     waiting,
+    hasLaterAttempt,
   };
 }
 
@@ -148,7 +157,9 @@ export async function jobDetail(parts: JobsParts, job: DetailedJob, timedOut = f
     }),
   );
   const task = taskOf((await parts.store.queue.lane(job.lane)) ?? {});
-  const details = { task, runnerName: nameOf(job.runnerKey), failures, waiting: await waitingOf(parts, job), timedOut };
+  const hasLaterAttempt = wasCutShort(job) && (await parts.store.history.withLaterAttempt([job.id])).size > 0;
+  const waiting = await waitingOf(parts, job);
+  const details = { task, runnerName: nameOf(job.runnerKey), failures, waiting, hasLaterAttempt, timedOut };
   return json(200, Object.assign(jobView(job, parts.runners), details));
 }
 

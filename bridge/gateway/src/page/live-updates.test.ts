@@ -3,11 +3,11 @@ import { expect, it } from 'vitest';
 import { DatabaseAway } from '../store/database.js';
 import { sendUpdates } from './live-updates.js';
 
-const IDLE = { queue: [], taskQueue: [], machines: [], work: [], failures: [] };
+const IDLE = { queue: [], taskQueue: [], machines: [], work: [], failures: [], revoked: [] };
 
 /** Opens a dashboard's event stream on an injected clock. */
 function openStream() {
-  const stream = { events: [], isDatabaseUp: true, pass };
+  const stream = { events: [], isDatabaseUp: true, availability: { isAway: false }, pass };
   let now = 0;
   let nextRound: () => void;
   const clock = {
@@ -33,7 +33,7 @@ function openStream() {
       await new Promise(setImmediate);
     }
   }
-  const parts = { clock, log: expect.unreachable, fleet: { now: () => read(IDLE) } };
+  const parts = { clock, log: expect.unreachable, availability: stream.availability, fleet: { now: () => read(IDLE) } };
   sendUpdates(parts, response, { find: '', most: 10 }, () => read(true));
   return stream;
 }
@@ -59,4 +59,12 @@ it('reports a database outage once, sends keepalives during it, and reports its 
     { at: 46_000 },
     { at: 51_000, trouble: null },
   ]);
+});
+
+it('reports an outage in which the database can still be read', async () => {
+  const { events, availability, pass } = openStream();
+  await pass(0);
+  availability.isAway = true;
+  await pass(1);
+  expect(events[1].trouble).toContain('The database is unavailable');
 });

@@ -4,8 +4,9 @@
  */
 import type { ServerResponse } from 'node:http';
 import type { Context } from '../context.js';
-import { type Question, viewOf } from '../core/fleet.js';
+import { DATABASE_TROUBLE, type Question, viewOf } from '../core/fleet.js';
 import type { FleetWatch } from '../fleet/fleet-watch.js';
+import type { Availability } from '../store/availability.js';
 import { DatabaseAway } from '../store/database.js';
 
 const EVERY_MS = 1_000;
@@ -19,7 +20,7 @@ const CHECK_EVERY_MS = 30_000;
 
 /** Sends updates until the viewer disconnects or `isAllowed` returns false. */
 export function sendUpdates(
-  { fleet, clock, log }: Context & { readonly fleet: FleetWatch },
+  { fleet, clock, log, availability }: Context & { readonly fleet: FleetWatch; readonly availability: Availability },
   response: ServerResponse,
   question: Question,
   isAllowed: () => Promise<boolean>,
@@ -53,13 +54,16 @@ export function sendUpdates(
       if (!(await isAllowed())) return void response.end('event: over\ndata: {}\n\n');
     }
     if (response.writableNeedDrain) return;
-    send({ trouble: null, ...viewOf(await fleet.now(), question) });
+    const view = viewOf(await fleet.now(), question);
+    // A database that is locked or full can still be read.
+    send({ trouble: availability.isAway ? DATABASE_TROUBLE : null, ...view });
   };
   const repeat = (): void => {
     round()
       .catch((cause: unknown) => {
-        if (!(cause instanceof DatabaseAway)) log('error', 'page.failed', { error: String(cause) });
-        send({ trouble: 'The database is unavailable. This data may be out of date.' });
+        if (cause instanceof DatabaseAway) return send({ trouble: DATABASE_TROUBLE });
+        log('error', 'page.failed', { error: String(cause) });
+        send({ trouble: 'The gateway cannot update this page. Its log has the reason, under page.failed.' });
       })
       .finally(() => {
         if (!response.writableEnded && !response.destroyed) stopTimer = clock.at(clock.now() + EVERY_MS, repeat);

@@ -10,6 +10,7 @@ import { gzipSync } from 'node:zlib';
 import type { AddressOf } from '../http/client-address.js';
 import { type HttpAnswer, HttpError, json, readRequest, writeAnswer } from '../http/http-answer.js';
 import { type ApiParts, internalRoute, questionOf } from '../http/internal-api.js';
+import { filterOf } from '../http/jobs-api.js';
 import type { Mount } from '../options.js';
 import { sendUpdates } from './live-updates.js';
 import { Login, requireOwnSite, SHORTEST_TOKEN } from './login.js';
@@ -113,10 +114,11 @@ export function pageOf(parts: PageParts, token: string): Mount {
     }
     request.resume();
     if (Object.hasOwn(TYPES, path)) return file(path, response);
-    if (path !== '/page/events' && path !== '/page/session') throw notFound();
+    if (!['/page/events', '/page/session', `${API}/total`].includes(path)) throw notFound();
     await requireSession(request);
     if (path === '/page/session') writeAnswer(response, json(200, {}));
-    else watch(request, response, new URLSearchParams(query));
+    else if (path === '/page/events') watch(request, response, new URLSearchParams(query));
+    else writeAnswer(response, json(200, await parts.store.history.total(filterOf(new URLSearchParams(query)))));
   };
 }
 

@@ -166,11 +166,11 @@ export class FailureTable {
     return rows.map((row) => fromRow(row));
   }
 
-  /** The latest failed ops of all jobs. */
+  /** The latest failed ops of all jobs. An op that was handed back has not failed. */
   async latestOps(): Promise<Omit<StoredFailure, 'log'>[]> {
     const [rows = []] = await this.database.run([
       `SELECT job_id, runner_key, op, code, fault, message, failed_at FROM job_failures
-       WHERE op <> '' ORDER BY failed_at DESC LIMIT ${MAX_LISTED}`,
+       WHERE op <> '' AND code <> 'handed_back' ORDER BY failed_at DESC LIMIT ${MAX_LISTED}`,
     ]);
     return rows.map((row) => fromRow(row));
   }

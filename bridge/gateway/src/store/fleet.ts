@@ -5,7 +5,7 @@
 import { DAY_MS } from '../core/limits.js';
 import type { Lane } from '../core/routing.js';
 import type { Database } from './database.js';
-import { fromRow, HELD, isHandedBack, type Job, LANE_NEEDS, LISTED_NAME, laneFromRow, withTask } from './rows.js';
+import { fromRow, HELD, type Job, LANE_NEEDS, LISTED_NAME, laneFromRow, NOT_HANDED_BACK, withTask } from './rows.js';
 
 /** Waiting and held jobs of one lane. `oldest` is the creation time of the job that has waited longest. */
 export interface LaneRow extends Lane {
@@ -30,6 +30,8 @@ export interface MachineRow {
   readonly pausedAt: number | null;
   readonly sharedKeyAt?: number | null;
 }
+
+export type RevokedRow = Pick<MachineRow, 'runnerKey' | 'name' | 'orgId'> & { readonly revokedAt: number };
 
 interface OfTask {
   readonly task?: string | null;
@@ -66,8 +68,9 @@ export class FleetTable {
     readonly held: HeldRow[];
     readonly failed: FailedRow[];
     readonly named: NamedRow[];
+    readonly revoked: RevokedRow[];
   }> {
-    const [lanes = [], machines = [], held = [], failed = [], named = []] = await this.database.run(
+    const [lanes = [], machines = [], held = [], failed = [], named = [], revoked = []] = await this.database.run(
       // Find each lane's oldest job by its lowest `seq`, because the index of queued jobs does not contain creation
       // times.
       [
@@ -102,12 +105,17 @@ export class FleetTable {
       ],
       [
         `SELECT id, ${LISTED_NAME} AS name, sender, job_type, org_id, execution_id, runner_key, finished_at, state, failure, ${LANE_NEEDS}
-         FROM runner_jobs WHERE state IN ('Failed', 'Expired') ORDER BY finished_at DESC LIMIT ${MOST_FAILURES}`,
+         FROM runner_jobs WHERE state IN ('Failed', 'Expired') AND ${NOT_HANDED_BACK}
+         ORDER BY finished_at DESC LIMIT ${MOST_FAILURES}`,
       ],
       [
         `SELECT id, ${LISTED_NAME} AS name, sender, job_type, org_id, execution_id, ${LANE_NEEDS} FROM runner_jobs
          WHERE id IN (SELECT value->>'id' FROM ${this.database.dialect.rows(':jobs')})`,
         { jobs: JSON.stringify(jobs.map((id) => ({ id }))) },
+      ],
+      [
+        `SELECT 'device:' || device_id AS runner_key, name, org_id, revoked_at FROM runner_devices
+         WHERE revoked_at IS NOT NULL ORDER BY revoked_at DESC LIMIT ${MOST_MACHINES}`,
       ],
     );
     return {
@@ -117,8 +125,9 @@ export class FleetTable {
       }),
       machines: machines.map((row) => fromRow(row)),
       held: held.map((row) => withTask(row)),
-      failed: failed.map((row) => withTask<FailedRow>(row)).filter(({ failure }) => !isHandedBack(failure)),
+      failed: failed.map((row) => withTask(row)),
       named: named.map((row) => withTask(row)),
+      revoked: revoked.map((row) => fromRow(row)),
     };
   }
 

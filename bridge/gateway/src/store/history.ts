@@ -6,15 +6,19 @@
  * `seq`. This keeps the database's query planner from choosing those indexes for other statements, and from scanning
  * the primary key to find the jobs in a rare state.
  */
+import { folded } from '../core/fleet.js';
+import type { JobTotal } from '../core/history.js';
 import { isTerminal, JOB_STATES, type JobState } from '../core/transitions.js';
 import type { Database } from './database.js';
-import { HELD, type Job, LANE_NEEDS, LISTED_NAME, withTask } from './rows.js';
+import { HELD, type Job, LANE_NEEDS, LISTED_NAME, NOT_HANDED_BACK, withTask } from './rows.js';
 
 const EXACT = ['executionId', 'name', 'runnerKey', 'orgId', 'jobType', 'task', 'senderId', 'sender'] as const;
 
 export interface JobFilter extends Readonly<Partial<Record<(typeof EXACT)[number], string | undefined>>> {
   readonly states: readonly JobState[];
-  /** A text to search for in the name, ids, job type, runner or error, ignoring case. */
+  /** Leaves out the jobs that are in the state `Failed` because they were handed back. */
+  readonly withoutHandedBack?: boolean;
+  /** A text to search for in the name, ids, job type, task, runner or error, ignoring case. */
   readonly find: string | undefined;
 }
 
@@ -58,6 +62,8 @@ const INDEXED = [
 ] as const;
 /** Rows that one page examines for a filter without an index. */
 const MAX_SCANNED = 1_000;
+/** Rows of one state that a total counts. */
+const MAX_COUNTED = 10_000;
 
 export class HistoryTable {
   constructor(private readonly database: Database) {}
@@ -73,12 +79,9 @@ export class HistoryTable {
     const { conditions, key, isComplete } = planOf(filter);
     if (conditions.length === 0) return { jobs: [], next: undefined };
     const count = isComplete ? limit + 1 : MAX_SCANNED;
-    const stretches = conditions.map(
-      (condition, at) => `SELECT seq FROM (SELECT seq FROM runner_jobs
-        WHERE ${condition} AND -seq > :after ORDER BY -seq LIMIT :count) AS stretch_${at}`,
-    );
+    const stretches = conditions.map((condition, at) => `SELECT seq FROM ${stretchOf(condition, at)}`);
     const newest =
-      key === undefined && filter.states.length === JOB_STATES.length
+      key === undefined && filter.states.length === JOB_STATES.length && filter.withoutHandedBack !== true
         ? `SELECT ${COLUMNS} FROM runner_jobs WHERE seq < :before ORDER BY seq DESC LIMIT :count`
         : `SELECT ${COLUMNS} FROM runner_jobs
            WHERE seq IN (${stretches.join(' UNION ALL ')} ORDER BY seq DESC LIMIT :count)`;
@@ -93,6 +96,44 @@ export class HistoryTable {
     if (matching.length > limit) return { jobs, next: jobs.at(-1)?.seq };
     return { jobs, next: rows.length === count ? rows.at(-1)?.seq : undefined };
   }
+
+  /** Counts the matching jobs, but reads only a bounded number of rows, as a page does. */
+  async total(filter: JobFilter): Promise<JobTotal> {
+    const { conditions, key = null, isComplete } = planOf(filter);
+    if (!isComplete || conditions.length === 0) {
+      const { jobs, next } = await this.page(filter, Number.MAX_SAFE_INTEGER, MAX_SCANNED);
+      return { total: jobs.length, isExact: next === undefined };
+    }
+    const [rows = []] = await this.database.run([
+      conditions.map((condition, at) => `SELECT count(*) AS jobs FROM ${stretchOf(condition, at)}`).join(' UNION ALL '),
+      { after: -Number.MAX_SAFE_INTEGER, count: MAX_COUNTED, key },
+    ]);
+    const counts = rows.map((row) => Number(row['jobs']));
+    return { total: counts.reduce((a, b) => a + b), isExact: !counts.includes(MAX_COUNTED) };
+  }
+
+  /**
+   * Returns those of the job ids whose work has a later attempt: a newer job with the same execution id and step id.
+   * Another step of an execution is other work.
+   */
+  async withLaterAttempt(ids: readonly string[]): Promise<Set<string>> {
+    if (ids.length === 0) return new Set();
+    // Finished and unfinished jobs have an index each. With `+ 0` the database cannot prefer the primary key to them.
+    const later = ['NULL', 'NOT NULL'].map(
+      (end) => `EXISTS (SELECT 1 FROM runner_jobs later WHERE later.finished_at IS ${end}
+        AND later.execution_id = job.execution_id AND later.step_id = job.step_id AND later.seq + 0 > job.seq)`,
+    );
+    const [rows = []] = await this.database.run([
+      `SELECT id FROM runner_jobs job WHERE id ${this.database.dialect.oneOf(':jobs', 'id')} AND (${later.join(' OR ')})`,
+      { jobs: JSON.stringify(ids.map((id) => ({ id }))) },
+    ]);
+    return new Set(rows.map((row) => String(row['id'])));
+  }
+}
+
+/** Returns the subquery that reads the newest `:count` rows of one index range. */
+function stretchOf(condition: string, at: number): string {
+  return `(SELECT seq FROM runner_jobs WHERE ${condition} AND -seq > :after ORDER BY -seq LIMIT :count) AS stretch_${at}`;
 }
 
 /**
@@ -114,7 +155,8 @@ function planOf(filter: JobFilter): { conditions: string[]; key: string | undefi
         : state === 'Queued'
           ? ''
           : `state IN ${HELD} AND `;
-      return `${index}state = '${state}'${keyed}`;
+      const failed = state === 'Failed' && filter.withoutHandedBack === true ? ` AND ${NOT_HANDED_BACK}` : '';
+      return `${index}state = '${state}'${keyed}${failed}`;
     });
   const isComplete = filter.find === undefined && EXACT.every((name) => name === field || filter[name] === undefined);
   return { conditions, key: field === undefined ? undefined : filter[field], isComplete };
@@ -130,6 +172,7 @@ function matches(job: ListedJob, filter: JobFilter): boolean {
     job.id,
     job.executionId,
     job.jobType,
+    job.task,
     job.sender,
     job.runnerName,
     job.runnerKey,
@@ -138,9 +181,4 @@ function matches(job: ListedJob, filter: JobFilter): boolean {
     message,
   ];
   return folded(texts.join('\n')).includes(folded(filter.find));
-}
-
-/** Normalizes a text for searching. Names are often file names, which macOS stores in decomposed Unicode. */
-function folded(text: string): string {
-  return text.normalize().toLowerCase();
 }

@@ -60,12 +60,12 @@ function endText(event: JobEvent): string {
   return text;
 }
 
-const LOST = JSON.stringify({
+const LOST = {
   class: 'platform',
   code: 'session_lost',
   message: 'the lease of the runner ended',
   retryable: true,
-});
+};
 
 /**
  * Builds the record of a new job. The fields are listed one by one, because spreading two objects of this size takes a
@@ -334,7 +334,8 @@ export class JobTable {
   /** Ends or requeues all jobs of a revoked runner, as if their leases had expired. */
   async expireAllOf(runnerKey: string, now: number): Promise<Moved[]> {
     const values = { now, runner: runnerKey };
-    return moved(await this.database.run(...expiring('runner_key = :runner', values), closeOrphans({ now })));
+    const statements = expiring('runner_key = :runner', values, 'the runner was revoked');
+    return moved(await this.database.run(...statements, closeOrphans({ now })));
   }
 
   /**
@@ -422,10 +423,10 @@ function failing(job: string, failure: NewFailure, now: number): Statement[] {
  * as Expired. A one-shot job, which has no session, is requeued if it has attempts left, and otherwise fails. A job
  * that is being cancelled ends as if its cancel's deadline had passed.
  */
-function expiring(where: string, values: Readonly<Record<string, Value>>): Statement[] {
+function expiring(where: string, values: Readonly<Record<string, Value>>, message = LOST.message): Statement[] {
   const session = `is_one_shot = 0 AND cancel_deadline IS NULL AND ${where}`;
   const oneShot = `is_one_shot = 1 AND cancel_deadline IS NULL AND ${where}`;
-  const lost = { ...values, lost: LOST };
+  const lost = { ...values, lost: JSON.stringify({ ...LOST, message }) };
   return [
     [moveText('sessionLeaseExpired', session, ', failure = :lost'), lost],
     [moveText('oneShotAttemptsExhausted', `${oneShot} AND attempt >= max_attempts`, ', failure = :lost'), lost],

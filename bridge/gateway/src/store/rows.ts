@@ -85,6 +85,9 @@ export function isHandedBack(failure: string | null | undefined): boolean {
   return failure != null && (JSON.parse(failure) as { readonly code?: unknown }).code === 'handed_back';
 }
 
+/** The opposite of {@link isHandedBack} in SQL. A message cannot match, because JSON escapes its quotes. */
+export const NOT_HANDED_BACK = `coalesce(failure, '') NOT LIKE '%"code":"handed_back"%'`;
+
 /** The fields of a job that its `assign` message needs, and the offer's deadlines. */
 export type Offered = Pick<
   Job,

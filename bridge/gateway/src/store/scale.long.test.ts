@@ -21,6 +21,12 @@ const PAGES = [
   { what: 'the first page', filter: {}, jobs: 50, index: 'INTEGER PRIMARY KEY' },
   { what: 'finished', filter: { states: ['Succeeded', 'Failed'] }, before: 1_700, jobs: 50, index: 'history_by_state' },
   { what: 'failed', filter: { states: ['Failed'] }, jobs: 50, index: 'history_by_state' },
+  {
+    what: 'failed, not handed back',
+    filter: { states: ['Failed'], withoutHandedBack: true },
+    jobs: 50,
+    index: 'history_by_state',
+  },
   { what: 'waiting', filter: { states: ['Queued'] }, jobs: 50, index: 'history_waiting' },
   { what: 'running', filter: { states: ['Running'] }, jobs: 0, index: 'held_jobs' },
   { what: 'by runner', filter: { runnerKey: 'pool:old' }, jobs: 50, index: 'history_by_runner_key' },
@@ -96,6 +102,17 @@ async function blocksOf(server, finished, backlog) {
     }
   };
   await listAll('all names differ');
+  const history = new HistoryTable(database);
+  blocks['later attempts'] = await count(async () => {
+    for (let run = 0; run < RUNS; run++) expect((await history.withLaterAttempt(['done-7', 'done-8'])).size).toBe(0);
+  });
+  for (const [filter, total, isExact] of [
+    [{ states: ['Failed', 'Expired'], withoutHandedBack: true }, 100, true],
+    [{ states: ['Succeeded'] }, Math.min(finished - 100, 10_000), finished < 10_000],
+    [{ states: ['Failed'], find: 'done-1' }, 12, true],
+    [{ states: JOB_STATES, find: 'absent' }, 0, false],
+  ])
+    expect(await history.total(filter)).toEqual({ total, isExact });
   for (const together of [1, 50]) {
     blocks[`a claim of ${together}`] = await count(async () => {
       const { jobs } = await queue.first([LANE], together, 1_000);

@@ -68,7 +68,7 @@ export function declareGatewayCommands(maker: CommandMaker): void {
     .argument('[id]', 'one job with its failures and their logs; 8 characters are enough')
     .option('--state <list>', 'waiting, running, finished, succeeded, failed or cancelled; with commas')
     .option('--name <name>', 'jobs of exactly this name')
-    .option('--find <text>', 'search names, ids and reasons')
+    .option('--find <text>', 'search names, tasks, ids and reasons')
     .option('--runner <name>', 'jobs of this runner')
     .option('--execution <id>', 'jobs of this execution')
     .option('--org <id>', 'jobs of this organisation')

@@ -37,6 +37,8 @@ export interface GatewayJob extends Readonly<Record<string, unknown>> {
   readonly error: Problem | null;
   /** Why the job is still queued. Null if it is not. */
   readonly waiting: { readonly message: string } | null;
+  /** Whether it has failed or was cancelled, and its work has gone on in a newer job. Absent at a gateway of 0.15.0. */
+  readonly hasLaterAttempt?: boolean;
 }
 
 export interface DetailedJob extends GatewayJob {
@@ -94,7 +96,12 @@ function stateOf({ state, cancel, finishedAt, error }: GatewayJob): string {
   return state === 'Queued' ? 'waiting' : state === 'Assigned' ? 'starting' : state.toLowerCase();
 }
 
-function reasonOf({ error, waiting, cancel }: GatewayJob): string {
+function reasonOf(job: GatewayJob): string {
+  // The note comes first, because a list cuts long reasons.
+  return [job.hasLaterAttempt === true && 'gone on elsewhere', causeOf(job)].filter(Boolean).join('; ');
+}
+
+function causeOf({ error, waiting, cancel }: GatewayJob): string {
   if (cancel?.by !== undefined) return cancel.by === 'timeout' ? 'for a timeout' : `by the ${cancel.by}`;
   if (error !== null) return error.code === HANDED_BACK ? error.message : problemText(error);
   return waiting?.message ?? (cancel?.why === 'cancelled' ? '' : (cancel?.why ?? ''));
