@@ -7,7 +7,6 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { readLocalOrder } from '@reelhost/daemon/contracts/local-run';
 import { LOGIN_SOCKET_VARIABLE } from '@reelhost/daemon/contracts/login-socket';
 import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
 import { readGate, recordPauseEnd, watchGateFiles } from '@reelhost/daemon/contracts/work-gate';
@@ -86,7 +85,6 @@ export async function serveLocked(
     hostClockMs: startHostClock(stateDirectory, log),
     takeClaim: (jobId) => orders.takeClaim(jobId),
     copyOrder: (orderId, jobId) => orders.copy(orderId, jobId),
-    hasEncodeOrder: (jobId) => readLocalOrder(stateDirectory, jobId) !== null,
     endingMarkerOf: (jobId) => endingMarkerOf(outputDirOf(stateDirectory), jobId),
     hasEndingMarker: (jobId) => endingSince(outputDirOf(stateDirectory), jobId) !== undefined,
     isPaused: () => !readGate(stateDirectory).isOpen,
@@ -152,7 +150,8 @@ export async function serveLocked(
       privacy === true || (privacy === 'auto' && lacksLookup) ? PRIVATE_MODE : options.socketMode,
       settings.maxConnections + LEAVING_CONNECTIONS,
       (socket, foreignTest) => {
-        const serve = (isForeign: boolean): void => driver.accept(socket.resume(), executorSocket, isForeign);
+        const serve = (isForeign: boolean, uid?: number): void =>
+          driver.accept(socket.resume(), executorSocket, isForeign, uid);
         if (foreignTest === undefined) serve(false);
         else lookups.identify(socket, foreignTest, serve);
       },
@@ -346,7 +345,6 @@ export function createEngine(
     | 'isPaused'
     | 'takeClaim'
     | 'copyOrder'
-    | 'hasEncodeOrder'
     | 'hasEndingMarker'
     | 'endingMarkerOf'
   > = {
@@ -356,7 +354,6 @@ export function createEngine(
     isPaused: () => false,
     takeClaim: () => false,
     copyOrder: () => undefined,
-    hasEncodeOrder: () => false,
     hasEndingMarker: () => false,
     endingMarkerOf: () => '',
   },

@@ -151,16 +151,16 @@ export class Driver {
 
   /**
    * Starts serving a new connection. `path` is set if the peer connected to an executor's dedicated socket, and not to
-   * the main one. `isForeign` says that the peer counts as another user.
+   * the main one. `isForeign` says that the peer counts as another user, and `uid` is that user's id, if known.
    */
-  accept(socket: Socket, path?: string, isForeign = false): void {
+  accept(socket: Socket, path?: string, isForeign = false, uid?: number): void {
     const id = this.#nextConnection++;
     const connection: Connection = new Connection(id, socket, this.parts.settings, () => {
       this.#guard(() => this.#release());
       this.#effects.giveReceipt(connection);
     });
     this.#connections.set(id, connection);
-    this.take({ kind: 'connected', from: id, socket: path, isForeign });
+    this.take({ kind: 'connected', from: id, socket: path, isForeign, uid });
     socket.on('data', (chunk: Buffer) => this.#guard(() => this.#received(connection, chunk)));
     socket.on('error', () => undefined);
     socket.on('close', () => {

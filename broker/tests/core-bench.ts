@@ -88,10 +88,10 @@ export class CoreBench {
   }
 
   /** A connection that has said hello. */
-  connect({ isForeign = false, ...hello }: Record<string, unknown>): number {
+  connect({ isForeign = false, uid, ...hello }: Record<string, unknown>): number {
     const id = this.#nextConnection++;
     this.sent.set(id, []);
-    this.#take({ kind: 'connected', from: id, isForeign: isForeign === true });
+    this.#take({ kind: 'connected', from: id, isForeign: isForeign === true, uid: uid as number | undefined });
     this.greetings.set(id, this.request(id, 'hello', { runtime_id: `peer-${id}`, ...hello }));
     return id;
   }
@@ -293,7 +293,6 @@ export class CoreBench {
       isPaused: () => this.paused,
       takeClaim: (id: string) => this.claims.delete(id),
       copyOrder: (orderId: string, jobId: string) => void this.copiedOrders.push([orderId, jobId]),
-      hasEncodeOrder: () => false,
       endingMarkerOf: (id: string) => `/${id}/ending`,
       hasEndingMarker: (id: string) => this.ending.has(id),
       policy: this.policy,

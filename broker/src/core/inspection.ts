@@ -5,6 +5,7 @@ import type { StatsView } from '@reelhost/protocol/internal';
 import { heldWaiters } from './dispatch/held-waiters.js';
 import { stuckWork } from './dispatch/stuck-work.js';
 import { resourcesView, waitingView } from './dispatch/waiting.js';
+import { isHidden, mayAccess, withoutHiddenIds } from './jobs/access.js';
 import {
   errorText,
   FIELD_LEVELS,
@@ -45,6 +46,9 @@ const SHORTEST_ID = 4;
 
 const MAX_AWAITED_TASKS = 100;
 
+/** How many jobs are read from the journal for one page of another user, who may see only a few of them. */
+const MAX_FILTERED_JOBS = 1_000;
+
 /** A `state` filter that selects the jobs with a `failure`, whatever their real state. */
 const FAILED = 'failed';
 /** A `state` filter that selects the next jobs to start, in a single page. */
@@ -68,20 +72,21 @@ function wrongPage(core: Core, { what, state, cursor, id }: Inspect): string | u
 export function inspect(core: Core, peer: Peer, request: Inspect): void {
   const wrong = wrongPage(core, request);
   if (wrong !== undefined) return refuse(core, peer, request, 'invalid_inspect', wrong);
+  const showHost = (text: string): void => answer(core, peer, request, withoutHiddenIds(core, peer, text), null);
   switch (request.what) {
     case 'stats':
-      return answer(core, peer, request, statsText(core), null);
+      return showHost(statsText(core));
     case 'resources':
-      return answer(core, peer, request, JSON.stringify(resourcesView(core)), null);
+      return showHost(JSON.stringify(resourcesView(core)));
     case 'runtimes':
-      return answer(core, peer, request, runtimesText(core, '', heldWaiters(core)), null);
+      return showHost(runtimesText(core, '', heldWaiters(core)));
     case 'job':
       return inspectJob(core, peer, request);
     case 'jobs':
     case 'steps':
-      return answer(core, peer, request, ...jobsPage(core, request));
+      return answer(core, peer, request, ...jobsPage(core, peer, request));
     case 'with_steps': {
-      const ids = (request.job_ids ?? []).filter((id) => core.archive.countSteps(id) > 0);
+      const ids = (request.job_ids ?? []).filter((id) => core.archive.countSteps(id) > 0 && !isHidden(core, peer, id));
       return answer(core, peer, request, JSON.stringify(ids), null);
     }
     case 'session': {
@@ -97,7 +102,7 @@ export function inspect(core: Core, peer: Peer, request: Inspect): void {
       return answer(core, peer, request, `[${sessions.join(',')}]`, page.nextCursor);
     }
     case 'schedules':
-      return answer(core, peer, request, ...inspectedSchedules(core, request));
+      return answer(core, peer, request, ...inspectedSchedules(core, peer, request));
     case 'tasks':
       return answer(
         core,
@@ -114,35 +119,43 @@ function isLive(state: string | undefined): boolean {
 }
 
 /** Lists unfinished jobs from memory, to avoid searching a long history. The newest come first, as in the journal. */
-function liveJobs(core: Core, request: Inspect): JobPage {
+function liveJobs(core: Core, peer: Peer, request: Inspect): JobPage {
   const before = request.cursor === undefined ? Number.POSITIVE_INFINITY : Number(request.cursor);
   const { state, tasks, top_level: isTopLevel } = request;
-  const isWanted = ({ definition: { task, queue } }: Job): boolean =>
-    tasks?.includes(task) !== false && (isTopLevel !== true || wholeOfQueue(queue) === undefined);
+  const isWanted = (job: Job): boolean =>
+    tasks?.includes(job.definition.task) !== false &&
+    (isTopLevel !== true || wholeOfQueue(job.definition.queue) === undefined) &&
+    mayAccess(core, peer, job);
   if (state === WAITING) return { jobs: nextJobs(core, request.limit, isWanted), nextCursor: null };
   const found: Job[] = [];
   for (const job of core.jobs.values()) {
     if (job.seq < before && job.state === state && isWanted(job)) found.push(job);
   }
-  const jobs = found.sort((a, b) => b.seq - a.seq).slice(0, request.limit);
-  const last = jobs.at(-1);
-  return { jobs, nextCursor: found.length > jobs.length && last !== undefined ? String(last.seq) : null };
+  found.sort((a, b) => b.seq - a.seq);
+  return limited({ jobs: found, nextCursor: null }, request.limit);
 }
 
-function findPage(core: Core, request: Inspect): JobPage {
-  if (request.what === 'steps') return core.archive.listSteps(request);
-  return isLive(request.state) ? liveJobs(core, request) : core.archive.listJobs(request);
+function limited(page: JobPage, limit: number): JobPage {
+  const jobs = page.jobs.slice(0, limit);
+  return jobs.length < page.jobs.length ? { jobs, nextCursor: String(jobs.at(-1)?.seq) } : page;
+}
+
+function findPage(core: Core, peer: Peer, request: Inspect): JobPage {
+  if (request.what === 'jobs' && isLive(request.state)) return liveJobs(core, peer, request);
+  const read = peer.isForeign ? { ...request, limit: MAX_FILTERED_JOBS } : request;
+  const { jobs, nextCursor } = request.what === 'steps' ? core.archive.listSteps(read) : core.archive.listJobs(read);
+  return limited({ jobs: jobs.filter((job) => mayAccess(core, peer, job)), nextCursor }, request.limit);
 }
 
 /** Returns a page of jobs and the next cursor. The page ends early if long errors would make it exceed a frame. */
-function jobsPage(core: Core, request: Inspect): [string, string | null] {
-  const page = findPage(core, request);
+function jobsPage(core: Core, peer: Peer, request: Inspect): [string, string | null] {
+  const page = findPage(core, peer, request);
   const texts: string[] = [];
   let capacity = Math.floor(core.settings.extensionMaxFrameBytes / BYTES_PER_UNIT) - ENVELOPE_BYTES;
   let last = '';
   for (const job of page.jobs) {
     const current = core.jobs.get(job.id) ?? job;
-    const text = jobSummary(core, current, sessionOf(core, job) + sharingOf(core, current));
+    const text = jobSummary(core, current, sessionOf(core, job) + sharingOf(core, peer, current));
     if (texts.length > 0 && text.length > capacity)
       return [`[${texts.join(',')}]`, request.state === WAITING ? null : last];
     capacity -= text.length;
@@ -166,7 +179,7 @@ function sessionOf(core: Core, { definition }: Job): string {
  * Serializes a job's priority, dependencies, resources, origin, steps and reason for waiting as JSON members. Members
  * with default values are left out.
  */
-function sharingOf(core: Core, job: Job, endless?: string): string {
+function sharingOf(core: Core, peer: Peer, job: Job, endless?: string): string {
   const { after, runIf, needs, cwd, umask } = job.definition;
   let waiting = core.jobs.has(job.id) ? waitingView(core, job) : undefined;
   if (endless !== undefined)
@@ -180,9 +193,10 @@ function sharingOf(core: Core, job: Job, endless?: string): string {
   };
   // A job that is still stopping is detached from its execution, so read its resource units from its hold.
   const { units } = (job.execution ?? [...core.holds.values()].find(({ jobId }) => jobId === job.id)?.run)?.terms ?? {};
-  const more = { umask, units, run_if: runIf, skipped: isSkipped(job) || undefined, waiting };
-  const steps = stepMembers(core, job, (step) => waitingView(core, step));
-  return needsFields(job.execution?.terms.needs ?? needs) + jobMembers({ ...terms, ...more }) + steps;
+  const more = { umask, units, run_if: runIf, skipped: isSkipped(job) || undefined };
+  const course = jobMembers({ waiting }) + stepMembers(core, peer, job, (step) => waitingView(core, step));
+  const own = needsFields(job.execution?.terms.needs ?? needs) + jobMembers({ ...terms, ...more });
+  return own + withoutHiddenIds(core, peer, course);
 }
 
 function answer(core: Core, peer: Peer, request: Inspect, data: string, nextCursor: string | null): void {
@@ -198,7 +212,7 @@ function inspectJob(core: Core, peer: Peer, request: Inspect): void {
   const error = job.error === null ? 'null' : errorText(errorFor(peer, job.error));
   const stopping = (isFinal(job.state) && isStillStopping(core, job)) || undefined;
   const tries = jobMembers({ interruptions: job.interruptions, timeout_ms: job.definition.timeoutMs, stopping });
-  const sharing = sharingOf(core, job, endlessWait(core, peer, job));
+  const sharing = sharingOf(core, peer, job, endlessWait(core, peer, job));
   const more = runFields(job) + sessionOf(core, job) + sharing + tries + rawJobMember('error', error);
   answer(core, peer, request, `${view.slice(0, -1)}${more}}`, null);
 }

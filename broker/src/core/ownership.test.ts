@@ -96,24 +96,6 @@ it('a retry clears a foreign cancel, but not a foreign run, whose output is stil
   expect(partsIn(h, served, cancelled)).toEqual(['served', undefined]);
 });
 
-it('another user cannot retry a job with an order, nor a job on which such a job depends', () => {
-  const h = new SharedHost();
-  const [gate, alone] = [h.submit('t'), h.submit('t')];
-  const step = h.submit('t', { after: [gate] });
-  const command = h.submit('t', { ...ordered('1'), after: [step] });
-  for (const job_id of [gate, alone]) h.ask('cancel', { job_id });
-  const stranger = h.client(FOREIGN);
-  expect(h.request(stranger, 'retry', { job_id: alone }).type).toBe('retried');
-  expect(h.request(stranger, 'retry', { job_id: gate }).error).toMatchObject({
-    reason: 'owner_only',
-    message: expect.stringContaining(command),
-  });
-  expect(h.ask('retry', { job_id: gate }).revived).toEqual([step, command]);
-  h.ask('cancel', { job_id: command });
-  expect(h.request(stranger, 'retry', { job_id: command }).error.reason).toBe('owner_only');
-  expect(h.ask('retry', { job_id: command }).type).toBe('retried');
-});
-
 it("another user can tighten the host's umask, but not loosen it", () => {
   const h = new SharedHost();
   const [worker, stranger] = [h.executor('t'), h.client(FOREIGN)];
@@ -135,16 +117,13 @@ it('a dependent learns that a job has not started, also since its retry', () => 
   expect(viewsOf(h, ran, retried, blocked).map(({ started }) => started)).toEqual([undefined, false, false]);
 });
 
-it('a claim shows that a command or retry on the shared socket comes from the owner', () => {
+it('a claim shows that a command on the shared socket comes from the owner', () => {
   const h = new SharedHost();
   const shared = h.client(FOREIGN);
   const { id } = ordered('1');
   h.claims.add(id);
   h.enqueue(shared, 't', { id });
   expect(h.job(id).foreign).toBeUndefined();
-  h.ask('cancel', { job_id: id });
-  h.claims.add(id);
-  expect(h.request(shared, 'retry', { job_id: id }).type).toBe('retried');
 });
 
 it('a job that another user has served stays foreign after a retry, even if its dependency was foreign first', () => {

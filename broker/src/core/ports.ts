@@ -84,8 +84,6 @@ export interface World {
   takeClaim(jobId: string): boolean;
   /** Gives a job a durable copy of its schedule's order. If the copy fails, the job fails with `no_order`. */
   copyOrder(orderId: string, jobId: string): void;
-  /** Whether the owner's `run` or watch has stored an order under this id. */
-  hasEncodeOrder(jobId: string): boolean;
   /** Whether the job's executor has marked that it is ending the job's program. */
   hasEndingMarker(jobId: string): boolean;
   /** The path of that marker. */

@@ -10,6 +10,7 @@ import { removeJob } from './handlers/removal.js';
 import { retryJob } from './handlers/retry.js';
 import { enqueue } from './handlers/submission.js';
 import { inspect, result, status } from './inspection.js';
+import { refusesAccess } from './jobs/access.js';
 import { watchEnds } from './jobs/end-watch.js';
 import { watch } from './jobs/subscribers.js';
 import type { Peer } from './model/peer.js';
@@ -60,6 +61,7 @@ export function requestReceived(core: Core, peer: Peer, request: Request, bodyBy
       return refuse(core, peer, request, 'too_many_requests', text);
     }
   }
+  if (refusesAccess(core, peer, request)) return;
   // The compiler cannot see that a handler and its request belong together.
   (HANDLERS[request.type] as Handler<Request['type']>)(core, peer, request, bodyBytes);
 }

@@ -40,7 +40,7 @@ test("each firing gets one copy of the order, which goes when it has succeeded, 
   expect(h.closedOrders).toEqual([ids[1]]);
 });
 
-test('a job that has taken the id of a firing does not get the order', () => {
+test('a job that has taken the id of a firing neither gets the order nor suppresses the firing', () => {
   const model = scheduled();
   model.pass(1);
   model.pass(60_000);
@@ -49,7 +49,7 @@ test('a job that has taken the id of a firing does not get the order', () => {
   h.pass(1);
   h.enqueue(h.client({ isForeign: true }), 't', { id: second[1] });
   h.pass(60_000);
-  expect(h.copiedOrders).toEqual([first]);
+  expect(h.copiedOrders).toEqual([first, [FIRST, expect.not.stringMatching(second[1])]]);
 });
 
 test('the order goes when its schedule is replaced or cancelled, and nothing fires afterwards', () => {

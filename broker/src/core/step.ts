@@ -40,6 +40,7 @@ export type Input =
       readonly from: ConnectionId;
       readonly socket?: string | undefined;
       readonly isForeign: boolean;
+      readonly uid?: number | undefined;
     }
   | { readonly kind: 'closed'; readonly from: ConnectionId }
   /** An executor has not answered a `ping` in time; it was last seen `silentMs` ago. */
@@ -132,7 +133,7 @@ export class Engine {
     if (backMs > CLOCK_STEP_MS) clockSetBack(core);
     switch (input.kind) {
       case 'connected':
-        return peerConnected(core, input.from, input.socket ?? null, input.isForeign);
+        return peerConnected(core, input.from, input.socket ?? null, input.isForeign, input.uid);
       case 'gateChanged':
         return readGate(core);
       case 'sessionUnpinned':

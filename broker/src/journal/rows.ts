@@ -28,6 +28,8 @@ export type StoredTerms = Pick<
     readonly cancelId?: string | undefined;
     readonly fromJob?: string | undefined;
     readonly foreign?: NonNullable<Job['foreign']> | undefined;
+    readonly uid?: number | undefined;
+    readonly isPrivate?: true | undefined;
     /** Absent before 0.5.0. */
     readonly submitter?: Submitter;
     readonly step?: StepTerms | undefined;
@@ -110,6 +112,7 @@ export function termsText(job: Job): string | null {
   if (
     isPlain &&
     spent === 0 &&
+    !job.isPrivate &&
     // A row without `terms` has no submitter, and `assumedSubmitter` supplies one when the row is read. So omit `terms`
     // only if both the real and the assumed submitter are `program`.
     origin.submitter === 'program' &&
@@ -133,6 +136,8 @@ export function termsText(job: Job): string | null {
     cancelId: job.cancelId ?? undefined,
     fromJob: job.fromJob ?? undefined,
     foreign: foreign ?? undefined,
+    uid: job.uid,
+    isPrivate: job.isPrivate || undefined,
     suspension: suspension ?? undefined,
     ...origin,
     step: step ?? undefined,
@@ -173,6 +178,7 @@ export function jobOf(row: JobRow): Job {
   job.cancelId = terms.cancelId ?? null;
   job.fromJob = terms.fromJob ?? null;
   job.foreign = foreign;
+  job.uid = terms.uid;
   job.suspension = suspension;
   job.step = step;
   job.undeliveredStep = terms.undeliveredStep ?? null;
@@ -186,6 +192,8 @@ export function jobOf(row: JobRow): Job {
   job.failure = row.failure;
   const execution = row.execution === null ? null : executionOf(row.execution);
   job.startedAt = execution?.startedAt ?? null;
+  // A job of 0.15.0 has no flag, nor has one that is older than its `[[task]]` table. The executor's name shows it.
+  job.isPrivate = terms.isPrivate ?? execution?.terms.name === `task:${task}`;
   // A finished job's row still has its last execution, which must not be restored as running.
   if (endState === null) job.execution = execution;
   job.resultBytes = row.resultBytes ?? 0;

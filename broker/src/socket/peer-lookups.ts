@@ -17,7 +17,7 @@ interface Waiter {
   readonly socket: Socket;
   readonly timer: NodeJS.Timeout;
   readonly foreignTest: ForeignTest;
-  readonly onKnown: (isForeign: boolean) => void;
+  readonly onKnown: (isForeign: boolean, uid?: number) => void;
 }
 
 /**
@@ -78,13 +78,14 @@ export class PeerLookups {
     this.#running++;
     const { answer, ended } = this.lookUp(socket, this.limits.peerLookupTimeoutMs);
     const user = await answer;
-    const isForeign = foreignTest('uid' in user ? user.uid : undefined);
+    const uid = 'uid' in user ? user.uid : undefined;
+    const isForeign = foreignTest(uid);
     const problem = isForeign && 'problem' in user ? user.problem : undefined;
     if (problem !== undefined && problem !== this.#problem)
       this.log.warn({ event: 'peer.unidentified', reason: `${problem}; the peer counts as another user` });
     this.#problem = problem;
     if (this.#isClosed || socket.destroyed) socket.destroy();
-    else onKnown(isForeign);
+    else onKnown(isForeign, isForeign ? uid : undefined);
     await ended;
     this.#running--;
     this.#startLookups();

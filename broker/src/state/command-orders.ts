@@ -44,7 +44,7 @@ export class CommandOrders implements MaintenanceTask {
   ) {}
 
   /**
-   * Removes the claim file by which a running process of the owner announces that it submits or retries this job.
+   * Removes the claim file by which a running process of the owner announces that it submits this job.
    * Returns whether there was such a file.
    */
   takeClaim(jobId: string): boolean {
@@ -114,7 +114,7 @@ export class CommandOrders implements MaintenanceTask {
     });
   }
 
-  /** Cleans up after a `submit` or `retry` that was killed. */
+  /** Cleans up after a `submit` that was killed. */
   run(): void {
     this.#attempt(() => {
       const dead = readClaims(this.stateDir).filter((claim) => !claim.isAlive());

@@ -2,12 +2,10 @@
 
 import {
   hasCommandOrder,
-  hasOrdersFolder,
   orderFile,
   readOrderedCommand,
   readOrderedEnvironment,
 } from '@reelhost/daemon/contracts/command-order';
-import { claimJob, openClaims } from '@reelhost/daemon/contracts/order-claims';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import type { BrokerClient } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connect/connection.js';
@@ -16,22 +14,6 @@ import { readUpStatus } from '../client/state-dir/status-file.js';
 import { namesOf, ownValues, warnOfOtherValues } from '../submit/job-variables.js';
 import { lookUpTask } from '../submit/task-host.js';
 import { printNotice } from '../terminal/terminal.js';
-
-/**
- * Retries a job while holding its claim file, which proves that the host's owner is asking. The broker requires that if
- * the job, or one that depends on it, has an order.
- */
-export async function retryAsOwner(client: BrokerClient, id: string): ReturnType<BrokerClient['retry']> {
-  const stateDir = requireStateDir(client);
-  if (!hasOrdersFolder(stateDir)) return client.retry(id);
-  openClaims(stateDir);
-  const claim = claimJob(stateDir, id);
-  try {
-    return await client.retry(id);
-  } finally {
-    claim.release();
-  }
-}
 
 /**
  * Replaces the `pass_env` values that are stored with a job by this shell's values, because a wrong API key is a common

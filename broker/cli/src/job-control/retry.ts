@@ -31,7 +31,7 @@ import { follow } from '../wait/follow.js';
 import { endOf } from '../wait/job-end.js';
 import { OutcomeSpool } from '../wait/outcome-spool.js';
 import { inDependencyOrder, readViews } from './dependency-order.js';
-import { renewValues, retryAsOwner } from './retry-orders.js';
+import { renewValues } from './retry-orders.js';
 
 const RETRIABLE: readonly JobState[] = ['failed', 'cancelled'];
 /** At most this many refusals are printed when a filter selects the jobs. */
@@ -135,7 +135,7 @@ export async function retryAll(
         ? (stepRefusal(job, 'retry') ?? renewOrder(client, job))
         : 'only the server or program that sent it can do that';
       if (why !== undefined) return void refusals.set(job.id, why);
-      const reply = await retryAsOwner(client, job.id);
+      const reply = await client.retry(job.id);
       retried.set(job.id, reply.revived);
       for (const id of reply.revived) revived.add(id);
     } catch (error) {

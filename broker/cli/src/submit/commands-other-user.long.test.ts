@@ -77,12 +77,13 @@ test.runIf(requires('root'))(
         );
       });
     const owner = (...args) => as(OWNER, [build.reelhost, ...args], { SECRET });
-    const send = async (mode, awaited, request) =>
-      JSON.parse((await as(OTHER_USER, ['-e', PEER, socket, mode, awaited, JSON.stringify(request)])).out);
+    const send = async (mode, awaited, request, user = OTHER_USER) =>
+      JSON.parse((await as(user, ['-e', PEER, socket, mode, awaited, JSON.stringify(request)])).out);
     const ask = (request) => send('client', '"r1"', request);
+    const askAsOwner = (request) => send('client', '"r1"', request, OWNER);
     const endOf = (id) =>
       eventually(async () => {
-        const { job } = await ask({ type: 'status', job_id: id });
+        const { job } = await askAsOwner({ type: 'status', job_id: id });
         expect(job.completed_at).not.toBeNull();
         return job.errors[0]?.type ?? job.state;
       });
@@ -106,15 +107,15 @@ test.runIf(requires('root'))(
     const cancelled = (await owner('submit', '--delay', '1h', ...command)).out;
     await owner('cancel', cancelled);
     for (const id of [failed, cancelled])
-      expect(await ask({ type: 'retry', job_id: id })).toMatchObject({ error: { reason: 'owner_only' } });
+      expect(await ask({ type: 'retry', job_id: id })).toMatchObject({ error: { code: 'not_found' } });
 
-    // A retry of an ordinary job would run the owner's command after it.
+    // A retry of the task's job would run the owner's command after it.
     const gate = (await owner('submit', 'gate')).out;
     const after = (await owner('submit', '--after', gate, ...command)).out;
     expect(await endOf(after)).toBe('dependency_failed');
-    expect(await ask({ type: 'retry', job_id: gate })).toMatchObject({ error: { reason: 'owner_only' } });
+    expect(await ask({ type: 'retry', job_id: gate })).toMatchObject({ error: { code: 'not_found' } });
 
-    const { data: job } = await ask({ type: 'inspect', what: 'job', id: failed });
+    const { data: job } = await askAsOwner({ type: 'inspect', what: 'job', id: failed });
     expect(JSON.stringify(job)).not.toMatch(/canary|echo ran/);
     const forged = { argv: ['touch', 'forged'], id: failed };
     expect(await enqueue(job.args, { cwd: home, umask: 0 })).toBe('no_order');

@@ -119,6 +119,7 @@ async function startHost(configOf, prefix = asUser(OWNER), ownerId = OWNER) {
 
 const canRun = requires('root', 'program:perl', 'program:setpriv');
 const trusted = (task) => ({ code: 0, out: `/made/by/${task}` });
+const HIDDEN = { error: { code: 'not_found' } };
 const UNTRUSTED = { code: 1, out: '', err: expect.stringContaining('is not trusted') };
 
 test.runIf(canRun)("the owner's plain clients and executors have the owner's rights", async () => {
@@ -157,7 +158,7 @@ command = ["false"]
   const { out: gate } = await host.cli('submit', 'gate');
   await host.cli('submit', '--wait', '--after', gate, '--', 'true');
   const retry = { type: 'retry', job_id: gate };
-  expect(await host.ask(asUser(OTHER_USER), retry)).toMatchObject({ error: { reason: 'owner_only' } });
+  expect(await host.ask(asUser(OTHER_USER), retry)).toMatchObject(HIDDEN);
   expect(await host.ask(asUser(OWNER), retry)).toMatchObject({ type: 'retried' });
   expect(await host.doctor()).toMatchObject({ state: 'pass' });
 });
@@ -237,12 +238,8 @@ test.runIf(canRun)("another user cannot send the owner's files to a gateway", as
   expect(await failureOf(OWNER)).toContain('token_missing');
 });
 
-const REFUSED = { error: { reason: 'owner_only' } };
-
 test.runIf(canRun && requires('system-ffmpeg'))("another user cannot repeat the owner's encode", async () => {
-  const host = await startHost(
-    () => `${SHARED}[[executor]]\nname = "ffmpeg"\n[[task]]\nname = "gate"\ncommand = ["false"]\n`,
-  );
+  const host = await startHost(() => `${SHARED}[[executor]]\nname = "ffmpeg"\n`);
   const asOtherUser = (request) => host.ask(asUser(OTHER_USER), request);
   const retry = (job_id) => asOtherUser({ type: 'retry', job_id });
   const enqueue = async (user, task) => (await host.ask(user, { type: 'enqueue', task, args: {}, options: {} })).job_id;
@@ -251,21 +248,16 @@ test.runIf(canRun && requires('system-ffmpeg'))("another user cannot repeat the 
   const output = join(host.dir, 'out.wav');
 
   await host.cli('pause');
-  const [cancelled, cancelledByOtherUser] = [await encode(), await encode()];
-  const gate = await enqueue(asUser(OWNER), 'gate');
-  const dependent = await encode('--after', gate);
-  const [ofTask, theirs] = [await enqueue(asUser(OWNER), 'gate'), await enqueue(asUser(OTHER_USER), 'reelhost.run.v1')];
-  await host.cli('cancel', cancelled, gate, ofTask);
-  for (const job_id of [cancelledByOtherUser, theirs]) await asOtherUser({ type: 'cancel', job_id });
+  const cancelled = await encode();
+  const open = await enqueue(asUser(OWNER), 'nobody-serves');
+  await encode('--after', open);
+  await host.cli('cancel', cancelled, open);
   writeFileSync(output, 'newer');
   chownSync(output, OWNER, OWNER);
   await host.cli('resume');
 
-  for (const id of [cancelled, cancelledByOtherUser]) expect(await retry(id)).toMatchObject(REFUSED);
-  expect(await retry(gate)).toMatchObject({
-    error: { reason: 'owner_only', message: expect.stringContaining(dependent) },
-  });
-  for (const id of [ofTask, theirs]) expect(await retry(id)).toMatchObject({ type: 'retried' });
+  expect(await retry(cancelled)).toMatchObject(HIDDEN);
+  expect(await retry(open)).toMatchObject({ type: 'retried', revived: [] });
   expect(readFileSync(output, 'utf8')).toBe('newer');
   expect(await host.cli('retry', cancelled, '--wait')).toMatchObject({ code: 0 });
   expect(readFileSync(output, 'latin1')).toMatch(/^RIFF/);
@@ -274,7 +266,7 @@ test.runIf(canRun && requires('system-ffmpeg'))("another user cannot repeat the 
 test.runIf(canRun && requires('system-ffmpeg', 'mount')).each([
   ['works', []],
   ['fails', WITHOUT_PERL],
-])("another user cannot reuse a forgotten encode's id if the lookup of users %s", async (lookup, wrapper) => {
+])("another user cannot reuse a forgotten encode's id if the lookup of users %s", async (_, wrapper) => {
   const host = await startHost(
     () => '[broker]\nargs = ["--socket-mode", "0660", "--retain-jobs", "0"]\n[[executor]]\nname = "ffmpeg"\n',
     [...wrapper, ...asUser(OWNER)],
@@ -292,43 +284,7 @@ test.runIf(canRun && requires('system-ffmpeg', 'mount')).each([
   await host.cli('resume');
 
   const request = { type: 'enqueue', task: 'reelhost.run.v1', args: {}, options: { id } };
-  const reply = await asOtherUser(request);
-  await host.cli('wait', id);
+  expect(await asOtherUser(request)).toMatchObject({ type: 'enqueued' });
+  expect((await host.cli('wait', id)).code).not.toBe(0);
   expect(readFileSync(output, 'latin1').slice(0, 5)).toBe('newer');
-  expect(reply).toMatchObject({ error: { code: 'invalid_enqueue', message: expect.stringContaining('owner') } });
-  if (lookup === 'works') expect(await host.ask(asUser(OWNER), request)).toMatchObject({ type: 'enqueued' });
-});
-
-test.runIf(canRun)("another user cannot replace, rename or run the owner's scheduled command", async () => {
-  const host = await startHost(() => `${SHARED}[[task]]\nname = "note"\ncommand = ["true"]\n`);
-  const asOtherUser = (request) => host.ask(asUser(OTHER_USER), request);
-  const cron = `0 0 1 ${((new Date().getMonth() + 6) % 12) + 1} *`;
-  const add = (name, ...words) =>
-    host.cli('schedules', 'add', '--name', name, '--cron', cron, '--timezone', 'UTC', ...words);
-  const viewOf = async (schedule_id) => (await asOtherUser({ type: 'schedule_status', schedule_id })).schedule;
-  const jobOfRun = async (name) => {
-    const { id } = JSON.parse((await host.cli('schedules', 'run', name, '--wait', '--json')).out);
-    return (await asOtherUser({ type: 'inspect', what: 'job', id })).data;
-  };
-  await add('backup', '--', 'true');
-  const before = await viewOf('backup');
-  const { task, args, options } = before;
-  const equal = { type: 'schedule', declaration_id: 'backup', cron, task, args, options };
-  const other = { ...equal, task: 'note', args: {} };
-
-  for (const request of [other, { ...other, keep_times: true }, { ...equal, options: { ...options, name: 'theirs' } }])
-    expect(await asOtherUser(request)).toMatchObject({ error: { code: 'invalid_schedule' } });
-  for (const request of [equal, { ...equal, options: { ...options, name: undefined } }])
-    expect(await asOtherUser(request)).toMatchObject({ type: 'scheduled' });
-  expect(await asOtherUser({ type: 'run_schedule', schedule_id: 'backup' })).toMatchObject(REFUSED);
-  expect(await viewOf('backup')).toEqual(before);
-  const job = await jobOfRun('backup');
-  expect([job.state, job.name, job.submitter, job.foreign]).toEqual(['completed', 'backup', 'schedule', undefined]);
-
-  // The owner can replace any schedule, and anybody can replace one without an order.
-  expect(await add('backup', 'note')).toMatchObject({ code: 0 });
-  expect(await asOtherUser({ ...other, args: { by: 'stranger' } })).toMatchObject({ type: 'scheduled' });
-  expect(await asOtherUser({ type: 'run_schedule', schedule_id: 'backup' })).toMatchObject(REFUSED);
-  expect(await jobOfRun('backup')).toMatchObject({ state: 'completed', foreign: 'submitted' });
-  expect(await add('backup', '--', 'true')).toMatchObject({ code: 0 });
 });

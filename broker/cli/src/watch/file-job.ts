@@ -5,7 +5,6 @@ import { findEntries } from '../client/jobs/history.js';
 import { timeoutOf } from '../client/jobs/job-options.js';
 import { readSkippedSteps, type SkippedSteps } from '../client/steps/step-replays.js';
 import { readSteps, readStepViews } from '../client/steps/steps.js';
-import { retryAsOwner } from '../job-control/retry-orders.js';
 import type { Attempt } from './backlog.js';
 import type { Arrival, Feed } from './feed.js';
 import { jobIdOf } from './identity.js';
@@ -44,7 +43,7 @@ export async function continueSteps(
     if (isTooShort && (timeout !== undefined || data.error?.type === 'timeout')) break;
     if (await hasChangedStep(client, job.id)) break;
     const skipped = await readSkippedSteps(client, job.id);
-    await retryAsOwner(client, job.id);
+    await client.retry(job.id);
     return { memo: { ...memo, attempt }, skipped };
   }
   return undefined;

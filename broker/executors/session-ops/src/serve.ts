@@ -16,7 +16,7 @@ import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
 import { removeTree } from '@reelhost/daemon/fs/folder-tree';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { ownVersion } from '@reelhost/daemon/process/own-version';
-import { createExecutor, type JsonObject, type TaskContext, type TaskDefinition } from '@reelhost/sdk';
+import { createExecutor, type JsonObject, type TaskContext, type TaskDefinition, TaskError } from '@reelhost/sdk';
 import { SourceCache } from './cache/source-cache.js';
 import { settledLine } from './core/settled-line.js';
 import { ExecutorLink, retriesFaults } from './executor-link.js';
@@ -290,6 +290,8 @@ function localDefinition<Own extends object>(
       const { jobId, executionId, attempt, terms, signal, timeoutMs } = context;
       const progress = holdAware(context.progress.bind(context));
       const own = withStepRules(services, context);
+      // The job's id selects its order, and another user can choose any id.
+      if (context.isForeign) throw new TaskError('not_local', "only the host's owner can submit this task");
       const localContext = { jobId, executionId, attempt, terms, signal, timeoutMs, progress };
       return logged({}, context, services, log, () => local.run(localContext, own));
     },

@@ -7,6 +7,7 @@
  * durable.
  */
 
+import { isHostTask } from '../jobs/access.js';
 import { beginExecution } from '../jobs/executions.js';
 import { opOf } from '../jobs/job-contents.js';
 import { inheritForeign, markForeign } from '../jobs/ownership.js';
@@ -245,6 +246,7 @@ function sortByOp(core: Core, task: string): void {
 function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs: Needs | null): Execution {
   const { task, sessionId } = job.definition;
   moveJob(job, 'executing');
+  job.isPrivate ||= isHostTask(core, task);
   if (peer.isForeign) markForeign(core, job, 'served');
   inheritForeign(core, job);
   job.attempt++;

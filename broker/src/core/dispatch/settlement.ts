@@ -7,6 +7,7 @@
 
 import { BROKER_FAILURES, type BrokerFailure, partsQueue } from '@reelhost/protocol';
 import { hasCommandOrder } from '@reelhost/protocol/internal';
+import { isPrivate } from '../jobs/access.js';
 import { isNeedless, unlink } from '../jobs/dependencies.js';
 import {
   detachExecution,
@@ -125,7 +126,7 @@ function settleDependents(core: Core, first: Job): void {
     for (const job of parent.dependents ?? []) {
       // Another dependency may already have ended this job earlier in the loop.
       if (isFinal(job.state)) continue;
-      if (hasFailed(parent) && job.definition.runIf === undefined) move(core, job, afterDependency(parent));
+      if (hasFailed(parent) && job.definition.runIf === undefined) move(core, job, afterDependency(core, job, parent));
       else if (--job.blockers > 0) continue;
       else if (isNeedless(core, job)) move(core, job, SKIPPED);
       else if (job.timer === null) jobDue(core, job);
@@ -136,11 +137,17 @@ function settleDependents(core: Core, first: Job): void {
 }
 
 /** The transition of a job whose dependency has failed. */
-export function afterDependency({ id, state, failure, error }: Job): Transition {
-  let what = state === 'cancelled' ? 'was cancelled' : `failed: ${failure}`;
-  if (error?.type === 'dependency_failed') what = 'did not run because its own dependency failed';
-  const cause = brokerError('dependency_failed', `it depends on job ${id}, which ${what}`);
-  return { to: 'discarded', error: { ...cause, details: `{"job_id":"${id}"}` } };
+export function afterDependency(core: Core, job: Job, parent: Job): Transition {
+  const { id, state, failure, error } = parent;
+  const failed = (what: string, stderr?: string): Transition => {
+    const cause = brokerError('dependency_failed', `it depends on job ${id}, which ${what}`);
+    return { to: 'discarded', error: { ...cause, details: `{"job_id":"${id}"}`, ...(stderr && { stderr }) } };
+  };
+  if (error?.type === 'dependency_failed') return failed('did not run because its own dependency failed');
+  if (state === 'cancelled') return failed('was cancelled');
+  // Every user can read an open job's message, so a private job's failure goes where only the owner sees it.
+  if (isPrivate(core, parent) && !isPrivate(core, job)) return failed('failed', failure ?? undefined);
+  return failed(`failed: ${failure}`);
 }
 
 function move(core: Core, job: Job, transition: Transition): void {

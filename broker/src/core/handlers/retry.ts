@@ -3,8 +3,8 @@
  * finished job's record never changes, so a new one replaces it, in memory and in the journal.
  */
 
-import { hasCommandOrder, LOCAL_RUN_TASK } from '@reelhost/protocol/internal';
 import { applyTransition, SKIPPED } from '../dispatch/settlement.js';
+import { mayAccess } from '../jobs/access.js';
 import { cleansUpAfter, dependentsFinder, failedDependency, isNeedless, link } from '../jobs/dependencies.js';
 import { isUnreported } from '../jobs/holds.js';
 import { jobText } from '../jobs/job-view.js';
@@ -21,7 +21,6 @@ import { admit, createJob } from './submission.js';
 
 /** The size of one job id in a JSON array, with its quotes and comma. */
 const LISTED_ID_BYTES = 35;
-const OWNER_ONLY = "only the host's owner can run it again, with: reelhost retry";
 
 export function retryJob(core: Core, peer: Peer, request: RequestOf<'retry'>): void {
   const { job_id: id } = request;
@@ -30,19 +29,12 @@ export function retryJob(core: Core, peer: Peer, request: RequestOf<'retry'>): v
   const fault = retryFault(core, old) ?? cleanupFault(core, id);
   if (fault !== null) return refuse(core, peer, request, 'retry_rejected', fault.text, `,"reason":"${fault.reason}"`);
   if (refuseNewWork(core, peer, request, true)) return;
-  const jobWithOrder = peer.isForeign ? firstWithOrder(core, old) : undefined;
-  // The owner looks like another user on the shared socket if the lookup of the user fails. The CLI then proves that
-  // it acts for the owner by writing a file, which `takeClaim` consumes.
-  if (jobWithOrder !== undefined && !core.world.takeClaim(id)) {
-    const text = jobWithOrder === id ? OWNER_ONLY : `job ${jobWithOrder} of the owner depends on it, so ${OWNER_ONLY}`;
-    return refuse(core, peer, request, 'retry_rejected', text, ',"reason":"owner_only"');
-  }
   const { maxLiveJobs } = core.settings;
   if (core.jobs.size >= maxLiveJobs)
     return refuseFull(core, peer, request, 'live_jobs', `${maxLiveJobs} jobs are not finished`);
   const script = scriptOf(core, peer);
   const job = replace(core, old, script);
-  const revived = reviveDependents(core, id, script);
+  const revived = reviveDependents(core, peer, id, script);
   log(core, 'info', 'job.retried', { jobId: id, revived: revived.length });
   const listed = revived.slice(
     0,
@@ -76,26 +68,8 @@ function retryFault(core: Core, job: Job): RetryFault | null {
   return parent && { reason: 'dependency_failed', text: `it depends on job ${parent.id}; retry that job first` };
 }
 
-/**
- * Returns the id of the first job with an order (a stored request of the host's owner) among `root` and the dependents
- * that failed because of it. Such a job runs the owner's command or encode, or uses the owner's environment variables.
- */
-function firstWithOrder(core: Core, root: Job): string | undefined {
-  const dependentsOf = dependentsFinder(core);
-  const jobs = new Map([[root.id, root]]);
-  for (const [id, job] of jobs) {
-    if (hasCommandOrder(id) || isOwnersEncode(job)) return id;
-    for (const each of dependentsOf(id)) if (each.error?.type === 'dependency_failed') jobs.set(each.id, each);
-  }
-  return undefined;
-}
-
-/** Whether the owner has submitted this job with `run` or a watch. It has an order, although its id has no mark. */
-function isOwnersEncode({ definition, foreign }: Job): boolean {
-  return definition.task === LOCAL_RUN_TASK && foreign !== 'submitted';
-}
-
-function reviveDependents(core: Core, rootId: string, script: string | null): string[] {
+/** Requeues the jobs that failed because of the retried one, except other users' private jobs and what follows them. */
+function reviveDependents(core: Core, peer: Peer, rootId: string, script: string | null): string[] {
   const dependentsOf = dependentsFinder(core);
   const ids = [rootId];
   for (const parentId of ids) {
@@ -106,7 +80,11 @@ function reviveDependents(core: Core, rootId: string, script: string | null): st
         // The dependency that was just requeued may have been skipped at once. This job may then have nothing left to
         // wait for, so check now whether it must be skipped too.
         if (job.blockers === 0 && isNeedless(core, job)) applyTransition(core, job, SKIPPED);
-      } else if (job.error?.type === 'dependency_failed' && retryFault(core, job) === null)
+      } else if (
+        job.error?.type === 'dependency_failed' &&
+        mayAccess(core, peer, job) &&
+        retryFault(core, job) === null
+      )
         ids.push(replace(core, job, script).id);
     }
   }
@@ -125,6 +103,8 @@ function replace(core: Core, old: Job, script: string | null): Job {
   job.cancelId = old.cancelId;
   job.fromJob = script ?? old.fromJob;
   job.foreign = foreignAfterRetry(old);
+  job.uid = old.uid;
+  job.isPrivate ||= old.isPrivate;
   job.attempt = old.attempt;
   job.spentAttempts = old.attempt;
   admit(core, job);

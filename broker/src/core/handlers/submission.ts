@@ -11,11 +11,12 @@ import { type Enqueue, type EnqueueOptions, submissionJobId, usesFault } from '@
 import { labelsOf, submitterOf } from '@reelhost/protocol/internal';
 import { afterDependency, applyTransition, endOutage, jobDue, makeReady, SKIPPED } from '../dispatch/settlement.js';
 import { addOwnedStep } from '../dispatch/step-owners.js';
+import { isHostTask, mayAccess } from '../jobs/access.js';
 import { dependencyFault, failedDependency, isNeedless, link } from '../jobs/dependencies.js';
 import { DEPENDENCY_BYTES } from '../jobs/dependency-results.js';
 import { sameArgs } from '../jobs/job-contents.js';
 import { jobText } from '../jobs/job-view.js';
-import { isForeignSubmitter, takesOwnersEncode } from '../jobs/ownership.js';
+import { isForeignSubmitter } from '../jobs/ownership.js';
 import { sendOutcome } from '../jobs/pacing.js';
 import { measureSecrets } from '../jobs/secret-placeholders.js';
 import { watchJob } from '../jobs/subscribers.js';
@@ -67,15 +68,16 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
     const same = step === undefined && sameDefinition(known.definition, requested) && sameArgs(core, known, args);
     return answerKnown(core, peer, request, known, same, secrets);
   }
-  if (takesOwnersEncode(core, peer, task, id))
-    return refuse(core, peer, request, 'invalid_enqueue', `the id ${id} belongs to an encode of the host's owner`);
   const fault = definitionFault(core, definition);
   if (fault !== undefined) return refuse(core, peer, request, 'invalid_enqueue', fault);
   const session = sessionId === null ? null : findSession(core, sessionId);
   if (!mayEnqueue(core, peer, request, session)) return;
   const origin = { submitter: submitterOf(peer.software), ...labelsOf(options) };
   const job = createJob(core, id, withTaskRetries(core, definition, options), origin, args, secrets);
-  if (isForeignSubmitter(core, peer, id)) job.foreign = 'submitted';
+  if (isForeignSubmitter(core, peer, id)) {
+    job.foreign = 'submitted';
+    job.uid = peer.uid;
+  }
   if (step !== undefined) addStep(core, job, step);
   else job.fromJob = scriptOf(core, peer);
   addOwnedStep(core, job);
@@ -100,6 +102,8 @@ function idOf(core: Core, options: EnqueueOptions): string {
 
 /** Replies to an `enqueue` of an existing job. `same` says whether the request matches the job's definition. */
 function answerKnown(core: Core, peer: Peer, request: Enqueue, job: Job, same: boolean, secrets: Secrets | null): void {
+  if (!mayAccess(core, peer, job))
+    return refuse(core, peer, request, 'invalid_enqueue', `job ${job.id} belongs to another user; choose another id`);
   if (!same && (request.session_id === undefined || job.definition.sessionId !== request.session_id)) {
     return refuse(core, peer, request, 'invalid_enqueue', `job ${job.id} exists with another definition`);
   }
@@ -165,6 +169,7 @@ export function createJob(
 ): Job {
   const resident = core.residentArgsBytes + args.length <= core.settings.residentArgsBytes;
   const job = new Job(core.nextSeq++, id, definition, origin, core.now.wall, args, args.length, resident);
+  job.isPrivate = isHostTask(core, definition.task);
   job.secrets = secrets;
   job.hasSecrets = secrets !== null;
   core.secretsHeld += secrets?.held ?? 0;
@@ -178,7 +183,7 @@ export function createJob(
 /** Queues a new job for dispatch, or makes it wait for its start time and its dependencies. */
 export function admit(core: Core, job: Job): void {
   const failed = failedDependency(core, job);
-  if (failed !== null) return applyTransition(core, job, afterDependency(failed));
+  if (failed !== null) return applyTransition(core, job, afterDependency(core, job, failed));
   link(core, job);
   if (job.blockers === 0 && isNeedless(core, job)) return applyTransition(core, job, SKIPPED);
   const { runAt } = job.definition;

@@ -9,6 +9,7 @@ import { hasFailed, isSkipped, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { ENVELOPE_BYTES } from '../settings.js';
 import type { Core } from '../state.js';
+import { mayAccess } from './access.js';
 import { errorText } from './job-view.js';
 
 /** The maximum size of an entry of `after`, without its result or error. */
@@ -29,7 +30,7 @@ export function afterField(core: Core, job: Job, peer: Peer): string {
     // Only a damaged journal loses a dependency. If the executor requests its result, it gets an error.
     if (parent === null || parent === 'expired') return `{"job_id":"${id}","state":"discarded","failed":true}`;
     const head = `{"job_id":"${id}","state":"${parent.state}","failed":${hasFailed(parent)}`;
-    const outcome = parent.resultBytes > capacity ? '' : outcomeField(core, parent);
+    const outcome = parent.resultBytes > capacity || !mayAccess(core, peer, parent) ? '' : outcomeField(core, parent);
     const included = outcome.length > capacity ? '' : outcome;
     capacity -= included.length;
     return `${head}${historyFields(parent)}${included}}`;

@@ -7,6 +7,7 @@ import { isSkipped, type Job } from '../model/job.js';
 import type { EndTally, Peer } from '../model/peer.js';
 import type { Session } from '../model/session.js';
 import { type Core, push, type RequestOf, reply } from '../state.js';
+import { mayAccess } from './access.js';
 
 const PUSH_INTERVAL_MS = 250;
 /** For each outcome, so that many successes do not hide the ids of a few failures. */
@@ -59,7 +60,8 @@ function countSession(core: Core, peer: Peer, { id, closedAt }: Session): void {
 
 function countJob(core: Core, peer: Peer, job: Job): void {
   const { id, state, failure, definition, completedAt } = job;
-  if (definition.sessionId !== null || wholeOfQueue(definition.queue) !== undefined) return;
+  if (definition.sessionId !== null || wholeOfQueue(definition.queue) !== undefined || !mayAccess(core, peer, job))
+    return;
   const ends = openTally(core, peer);
   const outcome = state === 'cancelled' ? state : failure === null ? 'done' : 'failed';
   if (ends[outcome] < MAX_LISTED_JOBS) ends.job_ids.push(id);

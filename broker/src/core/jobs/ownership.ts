@@ -1,33 +1,27 @@
 /**
- * Separates the host's owner from other users of a shared socket. Only the owner's executors may run the owner's
- * commands. A job that another user has influenced is marked as `foreign`, so that no command uses its result or
+ * Separates the host's owner from other users of a shared socket. Only the owner's executors may run a private job
+ * (see access.ts). A job that another user has influenced is marked as `foreign`, so that no command uses its result or
  * output. See docs/security.md.
  */
-import { hasCommandOrder, LOCAL_RUN_TASK } from '@reelhost/protocol/internal';
+import { hasCommandOrder } from '@reelhost/protocol/internal';
 import { findJob } from '../lookup.js';
 import type { ForeignPart, Job, JobError } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
+import { isHostTask, isPrivate } from './access.js';
 
-/**
- * Whether a peer may be an executor for a task. Another user's peer may not if the policy has an executor named
- * `task:NAME` for that task, as it has for each `[[task]]` table. {@link mayServe} adds the rule for queued commands.
- */
+/** Whether a peer may be an executor for a task. {@link mayServe} also covers private jobs of other tasks. */
 export function mayOffer(core: Core, peer: Peer, task: string): boolean {
-  return !peer.isForeign || !core.policy.executors.has(`task:${task}`);
+  return !peer.isForeign || !isHostTask(core, task);
+}
+
+export function mayServe(core: Core, peer: Peer, job: Job): boolean {
+  return !peer.isForeign || !isPrivate(core, job);
 }
 
 /**
- * Whether a peer may run a job. Besides the rule of {@link mayOffer}, only the owner's peers may run a job that has an
- * order, such as a queued command.
- */
-export function mayServe(core: Core, peer: Peer, { id, definition }: Job): boolean {
-  return !peer.isForeign || (!hasCommandOrder(id) && mayOffer(core, peer, definition.task));
-}
-
-/**
- * Adds a dead executor's last stderr lines to an error, for the owner only. A client inside a job does not get them,
- * because it could print them and so send them to a gateway.
+ * Adds an error's `stderr` to it as a traceback, for the owner only. A client inside a job does not get it,
+ * because it could print it and so send it to a gateway.
  */
 export function errorFor(peer: Peer, error: JobError): JobError {
   if (error.stderr === undefined || peer.isForeign || peer.withinJob !== null) return error;
@@ -48,11 +42,6 @@ export function outcomeErrorFor(peer: Peer, { error, definition }: Job): JobErro
  */
 export function isForeignSubmitter(core: Core, peer: Peer, jobId: string): boolean {
   return peer.isForeign && !(hasCommandOrder(jobId) && core.world.takeClaim(jobId));
-}
-
-/** Whether a new job of another user would run the owner's encode, whose order can outlast its job in the journal. */
-export function takesOwnersEncode(core: Core, peer: Peer, task: string, jobId: string): boolean {
-  return peer.isForeign && task === LOCAL_RUN_TASK && core.world.hasEncodeOrder(jobId);
 }
 
 /**

@@ -6,6 +6,7 @@ import { findJob } from '../lookup.js';
 import { isFinal, type Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
 import { type Core, push, type RequestOf, reply } from '../state.js';
+import { mayAccess } from './access.js';
 import { forgetPending, sendOutcome } from './pacing.js';
 
 /** Subscribes a connection to the end and the progress of an unfinished job. */
@@ -36,7 +37,7 @@ export function watch(core: Core, peer: Peer, request: RequestOf<'watch'>): void
   const suspended: Job[] = [];
   for (const id of new Set(request.job_ids)) {
     const job = findJob(core, id);
-    if (job === null || job === 'expired') unknown.push(id);
+    if (job === null || job === 'expired' || !mayAccess(core, peer, job)) unknown.push(id);
     else {
       found.push(id);
       if (isFinal(job.state)) settled.push(job);

@@ -39,7 +39,10 @@ export interface JobError {
   readonly message: string;
   readonly retryable: boolean;
   readonly traceback?: string | undefined;
-  /** The last lines of an executor that has died. Only the host's owner sees them, see jobs/ownership.ts. */
+  /**
+   * The last lines of an executor that has died, or the failure of a private dependency. Only the host's owner sees
+   * them, see jobs/ownership.ts.
+   */
   readonly stderr?: string | undefined;
   readonly details?: string | undefined;
   readonly code: number;
@@ -241,6 +244,10 @@ export class Job {
   cancelId: string | null = null;
   /** Set if another user has submitted, run or cancelled this job or a dependency. See jobs/ownership.ts. */
   foreign: ForeignPart | null = null;
+  /** The id of the user who has submitted this job, if that is a known user other than the owner. */
+  uid: number | undefined = undefined;
+  /** Whether the job was private when it was submitted or started. To learn if it is now, see jobs/access.ts. */
+  isPrivate = false;
   /**
    * The id of the job whose script submitted or last retried this job, if any. If that script runs as a step, this is
    * the id of the step's root job.

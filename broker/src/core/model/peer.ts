@@ -150,12 +150,14 @@ export class Peer {
    * - `connectedAt`: monotonic ms
    * - `socket`: the executor's own socket, or null for the main socket
    * - `isForeign`: the peer came through a shared socket, and was not identified as the host's owner
+   * - `uid`: the user id of such a peer, unless its lookup has failed
    */
   constructor(
     readonly id: ConnectionId,
     readonly connectedAt: number,
     readonly socket: string | null,
     readonly isForeign: boolean,
+    readonly uid: number | undefined = undefined,
   ) {
     this.workedAt = connectedAt;
   }

@@ -133,7 +133,7 @@ export class ReadyLanes {
       (sessionId === null ? 0 : 1) +
       (large ? 2 : 0) +
       (isSuspect(job) ? 4 : 0) +
-      (hasCommandOrder(job.id) ? 8 : 0) +
+      (job.isPrivate || hasCommandOrder(job.id) ? 8 : 0) +
       (job.isReserved ? 16 : 0);
     const group = this.#groups.get(job) ?? '';
     const key = `${queue}\0${task}\0${pin ?? ''}\0${group}\0${flags}${needs === null ? '' : JSON.stringify(needs)}${op === null ? '' : `\0${op}`}`;

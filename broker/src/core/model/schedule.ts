@@ -24,6 +24,10 @@ export interface ScheduleDefinition {
   readonly startsAtOnce?: boolean | undefined;
   /** Set if another user of a shared socket has declared the schedule. */
   readonly isForeign?: true | undefined;
+  /** The id of that user, if it is known. */
+  readonly uid?: number | undefined;
+  /** Set if the schedule was declared for one of the host's own tasks. See jobs/access.ts. */
+  readonly isPrivate?: true | undefined;
   /** The submitter of the schedule's jobs. Absent before 0.5.0. */
   readonly submitter?: Submitter | undefined;
 }
@@ -59,14 +63,6 @@ export function recentJobIds({ earlierJobIds, lastJobId }: Schedule): readonly s
 
 export function sameSchedule(a: ScheduleDefinition, b: ScheduleDefinition): boolean {
   return JSON.stringify(parts(a)) === JSON.stringify(parts(b));
-}
-
-/** Whether `declared` has a label, such as the name of its jobs, that `known` lacks or has with another value. */
-export function changesLabels(known: ScheduleDefinition, declared: ScheduleDefinition): boolean {
-  const labels = new Map(Object.entries(labelsOf(known.options)));
-  return Object.entries(labelsOf(declared.options)).some(
-    ([key, value]) => value !== undefined && value !== labels.get(key),
-  );
 }
 
 /** Whether two schedules have the same interval, or the same cron expression and time zone. */

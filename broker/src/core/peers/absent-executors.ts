@@ -129,7 +129,7 @@ export function executorExited(core: Core, supervisor: Peer, request: RequestOf<
 export function resumeExecution(core: Core, peer: Peer, entry: ResumeEntry): void {
   const execution = core.executions.get(entry.execution_id);
   if (execution === undefined || reservationOf(entry.execution_id) !== entry.reservation_id) return;
-  if (execution.runtimeId !== peer.runtimeId) return;
+  if (execution.runtimeId !== peer.runtimeId || !mayServe(core, peer, execution.job)) return;
   if (execution.phase === 'detached' && !isAwaited(execution.terms)) return;
   // Only the same executor process may take over an execution from a connection that is still open.
   if (execution.connection !== null && execution.terms.identity !== peer.identity) return;

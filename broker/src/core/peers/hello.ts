@@ -18,8 +18,8 @@ import { identify } from '../sharing/policy.js';
 import { after, type Core, disconnect, log, reply } from '../state.js';
 import { endForgotten, resumeExecution } from './absent-executors.js';
 
-export function peerConnected(core: Core, id: number, socket: string | null, isForeign: boolean): void {
-  const peer = new Peer(id, core.now.mono, socket, isForeign);
+export function peerConnected(core: Core, id: number, socket: string | null, isForeign: boolean, uid?: number): void {
+  const peer = new Peer(id, core.now.mono, socket, isForeign, uid);
   core.peers.set(id, peer);
   peer.helloTimer = after(core, core.settings.helloTimeoutMs, () => {
     log(core, 'info', 'peer.hello_timeout', { connection: id });

@@ -38,6 +38,8 @@ export function enqueueScheduledJob(core: Core, schedule: Schedule, id: string):
   const submitter = schedule.definition.submitter ?? assumedSubmitter(id, task, definition.cwd);
   const job = createJob(core, id, definition, { submitter, ...labelsOf(options) }, orderId === undefined ? args : '{}');
   if (schedule.definition.isForeign) job.foreign = 'submitted';
+  job.uid = schedule.definition.uid;
+  job.isPrivate ||= schedule.definition.isPrivate === true;
   admit(core, job);
   return job;
 }

@@ -9,16 +9,11 @@
 
 import { type Schedule as Declared, occurrenceJobId, usesFault } from '@reelhost/protocol';
 import { scheduleOrderId, scheduleSubmitterOf } from '@reelhost/protocol/internal';
+import { isHostTask, isPrivate, mayAccess } from '../jobs/access.js';
 import { findJob } from '../lookup.js';
+import { Job } from '../model/job.js';
 import type { Peer } from '../model/peer.js';
-import {
-  changesLabels,
-  recentJobIds,
-  Schedule,
-  type ScheduleDefinition,
-  sameSchedule,
-  sameTimes,
-} from '../model/schedule.js';
+import { recentJobIds, Schedule, type ScheduleDefinition, sameSchedule, sameTimes } from '../model/schedule.js';
 import { expectedEnd } from '../model/timers.js';
 import { refuseNewWork } from '../new-work.js';
 import { after, type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
@@ -36,29 +31,26 @@ const MINUTE_MS = 60_000;
  */
 const FAR_BEHIND_MS = 86_400_000;
 const OWNER_ONLY = "only the host's owner can schedule a command, with: reelhost schedules add";
-const OWNERS_SCHEDULE = "only the host's owner can change this schedule, because it runs the owner's command";
 
 export function declareSchedule(core: Core, peer: Peer, request: Declared): void {
   const submitter = scheduleSubmitterOf(peer.software);
-  const definition = { ...scheduleOf(request), isForeign: peer.isForeign || undefined, submitter };
+  const isOwnTask = isHostTask(core, request.task) || undefined;
+  const orderId = scheduleOrderId(request.args.text);
+  // A schedule with an order is the owner's, because it needs the claim below.
+  const user = peer.isForeign && orderId === undefined ? ({ isForeign: true, uid: peer.uid } as const) : {};
+  const definition: ScheduleDefinition = { ...scheduleOf(request), ...user, isPrivate: isOwnTask, submitter };
   if (definition.kind === 'cron' && parseCron(definition.cron) === null) {
     return refuse(core, peer, request, 'invalid_schedule', 'cron must have five fields: minute hour day month weekday');
   }
   const id = request.declaration_id ?? core.entropy.token();
   const known = core.schedules.get(id);
-  const isProtected =
-    peer.isForeign && known?.cancelledAt === null && scheduleOrderId(known.definition.args) !== undefined;
   if (known !== undefined && known.cancelledAt === null && sameSchedule(known.definition, definition)) {
-    if (isProtected && changesLabels(known.definition, definition))
-      return refuse(core, peer, request, 'invalid_schedule', OWNERS_SCHEDULE);
-    // A schedule no longer counts as another user's once the host's owner has declared it too.
-    const isForeign = known.definition.isForeign && definition.isForeign;
-    const hasOtherOptions = JSON.stringify(known.definition.options) !== JSON.stringify(request.options);
-    const hasOtherDeclarer = isForeign !== known.definition.isForeign || submitter !== known.definition.submitter;
-    if (!isProtected && (hasOtherOptions || hasOtherDeclarer)) {
-      known.definition = { ...definition, isForeign, startsAtOnce: known.definition.startsAtOnce };
-      core.records.schedules.add(known);
-    }
+    // The owner takes a schedule over with an equal declaration. Another user does not.
+    const { isForeign, uid } = peer.isForeign ? known.definition : definition;
+    const { startsAtOnce, isPrivate: wasPrivate } = known.definition;
+    const repeated = { ...definition, isForeign, uid, startsAtOnce, isPrivate: isOwnTask ?? wasPrivate };
+    if (JSON.stringify(repeated) !== JSON.stringify(known.definition)) core.records.schedules.add(known);
+    known.definition = repeated;
     return answer(core, peer, 'scheduled', request.request_id, known);
   }
   const fault = usesFault(request.options.uses ?? {}, core.policy.resources);
@@ -69,12 +61,10 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
   if (isNew && core.schedules.size - core.endedSchedules.size >= maxSchedules) {
     return refuseFull(core, peer, request, 'schedules', `there are ${maxSchedules} schedules`);
   }
-  const orderId = scheduleOrderId(definition.args);
   // Scheduling a command requires a claim file, which proves that the request comes from the host's owner. The order's
-  // id is no proof: any user can read it in the list of schedules, and could then reschedule the command.
+  // id is no proof, because it is not kept secret.
   if (orderId !== undefined && !core.world.takeClaim(orderId))
     return refuse(core, peer, request, 'invalid_schedule', OWNER_ONLY);
-  if (orderId === undefined && isProtected) return refuse(core, peer, request, 'invalid_schedule', OWNERS_SCHEDULE);
   if (request.keep_times === true && !isNew && sameTimes(known.definition, definition)) {
     replaceWork(core, known, definition);
     return answer(core, peer, 'scheduled', request.request_id, known);
@@ -82,7 +72,7 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
   if (known !== undefined) retire(core, known);
   core.endedSchedules.delete(id);
   const schedule = new Schedule(id, definition);
-  if (known !== undefined) {
+  if (known !== undefined && mayAccess(core, peer, known)) {
     schedule.lastJobId = known.lastJobId;
     schedule.earlierJobIds = known.earlierJobIds;
     schedule.revision = known.revision + 1;
@@ -313,7 +303,15 @@ function latestSlot(definition: ScheduleDefinition, due: number, wall: number): 
 function fire(core: Core, schedule: Schedule, dueAt: number): void {
   const id = scheduledJobId(schedule, occurrenceJobId(schedule.id, dueAt));
   schedule.lastAt = dueAt;
-  if (findJob(core, id) === null) enqueueScheduledJob(core, schedule, id);
+  const known = findJob(core, id);
+  if (known === null) enqueueScheduledJob(core, schedule, id);
+  // Anybody can compute the id of a firing. Another user who takes it first must not suppress a private schedule's job.
+  else if (known instanceof Job && isPrivate(core, schedule) && isOfOtherMember(known, schedule))
+    enqueueScheduledJob(core, schedule, scheduledJobId(schedule, core.entropy.jobId()));
+}
+
+function isOfOtherMember({ foreign, uid }: Job, { definition }: Schedule): boolean {
+  return foreign === 'submitted' && (definition.isForeign !== true || uid !== definition.uid);
 }
 
 /** Plans the next firing. With `catchUp: 'all'`, each missed time fires in turn. `latest` skips the missed times. */

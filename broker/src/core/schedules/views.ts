@@ -1,6 +1,7 @@
 /** Serializes schedules for replies, and handles the requests that list them. */
 import { isWithin } from '@reelhost/protocol';
 import type { ScheduleView } from '@reelhost/protocol/internal';
+import { mayAccess } from '../jobs/access.js';
 import { fitsPlainClient, isLarge } from '../jobs/job-view.js';
 import type { Peer } from '../model/peer.js';
 import { recentJobIds, type Schedule } from '../model/schedule.js';
@@ -49,7 +50,7 @@ export function scheduleStatus(core: Core, peer: Peer, request: RequestOf<'sched
 
 /** Handles `schedules`. A page ends early if it could exceed the frame size that Tay's own clients accept. */
 export function listSchedules(core: Core, peer: Peer, request: RequestOf<'schedules'>): void {
-  const left = schedulesAfter(core, request.cursor);
+  const left = schedulesAfter(core, peer, request.cursor);
   const texts: string[] = [];
   let length = 0;
   for (const schedule of left.slice(0, request.limit)) {
@@ -63,8 +64,12 @@ export function listSchedules(core: Core, peer: Peer, request: RequestOf<'schedu
 }
 
 /** Returns one page of schedules for `inspect` as JSON text, and the cursor of the next page. */
-export function inspectedSchedules(core: Core, { cursor, limit }: RequestOf<'inspect'>): [string, string | null] {
-  const left = schedulesAfter(core, cursor);
+export function inspectedSchedules(
+  core: Core,
+  peer: Peer,
+  { cursor, limit }: RequestOf<'inspect'>,
+): [string, string | null] {
+  const left = schedulesAfter(core, peer, cursor);
   const texts = left.slice(0, limit).map((schedule) => {
     const { kind, cron, everyMs, args, options } = schedule.definition;
     const timing = kind === 'cron' ? { cron } : { every_ms: everyMs };
@@ -86,8 +91,10 @@ function withArgs(core: Core, schedule: Schedule, fits: boolean, more: object): 
   return `${scheduleText(core, schedule).slice(0, -1)},"args":${args},${JSON.stringify(more).slice(1)}`;
 }
 
-function schedulesAfter(core: Core, cursor = ''): Schedule[] {
-  const left = [...core.schedules.values()].filter(({ id }) => byCodePoint(id, cursor) > 0);
+function schedulesAfter(core: Core, peer: Peer, cursor = ''): Schedule[] {
+  const left = [...core.schedules.values()].filter(
+    (each) => byCodePoint(each.id, cursor) > 0 && mayAccess(core, peer, each),
+  );
   return left.sort((a, b) => byCodePoint(a.id, b.id));
 }
 

@@ -1,6 +1,6 @@
 /**
- * Manages claim files, which show that a running process of the owner is submitting or retrying a job. The broker does
- * not remove a claimed order whose job is not enqueued yet, and it accepts a claim as proof that a `retry` comes from
+ * Manages claim files, which show that a running process of the owner is submitting a job. The broker does not remove
+ * a claimed order whose job is not enqueued yet, and it accepts a claim as proof that the submission comes from
  * the owner. A claim file is empty and has all its data in its name, so it is never half-written. It needs no flush,
  * because a claim is valid only while its process runs.
  */
