@@ -1,11 +1,13 @@
 /** Adapts a fleet to `@reelhost/chunked`. The fleet's runners encode, and this host plans, cuts, verifies and joins. */
 import { createHash, randomUUID } from 'node:crypto';
-import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { chmod, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, extname, join, resolve } from 'node:path';
 import { type ChunkPlan, NotChunkable, type StreamingFfprobe } from '@reelhost/chunked';
 import type { ChunkSource, EncodeRunner, Fallback, Joined, StepKind } from '@reelhost/chunked/internal';
 import type { PipelineRunner, StepEnd } from '@reelhost/chunked/pipeline';
+import { pathExists, throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { replaceFile } from '@reelhost/daemon/fs/file-replacement';
+import { inheritPermissions } from '@reelhost/daemon/fs/inherited-permissions';
 import { flushFolder } from '@reelhost/daemon/platform/flush';
 import { makeFolder } from '../files/local-files.js';
 import { FleetChunkRunner } from './chunk-runner.js';
@@ -35,7 +37,7 @@ export class FleetRunner implements EncodeRunner<EncodeResult> {
     this.#tools = tools;
     this.#output = options.placeOutput?.(named) ?? named;
     this.#workDir = resolve(cwd, options.workDir ?? dirname(this.#output), `${hidden}-chunks`);
-    this.#joined = join(dirname(this.#output), `${hidden}${extname(named)}`);
+    this.#joined = join(dirname(this.#output), `${hidden}-joined`, `${hidden}${extname(named)}`);
   }
 
   readonly ffprobe: StreamingFfprobe = (argv, onStdout) =>
@@ -48,7 +50,11 @@ export class FleetRunner implements EncodeRunner<EncodeResult> {
   async open(): ReturnType<EncodeRunner<EncodeResult>['open']> {
     const workDir = this.#workDir;
     this.#isOpen = true;
-    await makeFolder(workDir);
+    for (const folder of [workDir, dirname(this.#joined)]) {
+      await makeFolder(folder);
+      // Keep the new content private while the file that it will replace may be.
+      if (pathExists(this.#output)) await chmod(folder, 0o700).catch(throwIfDiskError);
+    }
     for (const name of await readdir(workDir)) if (/^part-|\.partial$/.test(name)) await rm(join(workDir, name));
     this.#group = await this.#takeOverGroup();
     return { workDir, output: this.#joined, alsoReads: [...this.whole.names.inputs.values()].slice(1) };
@@ -64,6 +70,7 @@ export class FleetRunner implements EncodeRunner<EncodeResult> {
   }
 
   async joined({ path, chunks, notices }: Joined): Promise<EncodeResult> {
+    await inheritPermissions(path, this.#output);
     await replaceFile(path, this.#output);
     await flushFolder(dirname(this.#output));
     return { outputs: [this.#output], notices, log: '', chunks };
@@ -79,7 +86,7 @@ export class FleetRunner implements EncodeRunner<EncodeResult> {
   async close({ keepsChunks }: { keepsChunks: boolean }): Promise<void> {
     if (!this.#isOpen) return;
     this.#isOpen = false;
-    await rm(this.#joined, { force: true });
+    await rm(dirname(this.#joined), { recursive: true, force: true });
     if (!keepsChunks) await rm(this.#workDir, { recursive: true, force: true });
   }
 

@@ -1,9 +1,11 @@
 /** Writes local files and folders so that they survive a power cut. A file is replaced atomically. */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
-import { type FileHandle, mkdir, open, readdir, rm, writeFile } from 'node:fs/promises';
+import { type FileHandle, mkdir, open, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
+import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { replaceFile } from '@reelhost/daemon/fs/file-replacement';
+import { inheritPermissions } from '@reelhost/daemon/fs/inherited-permissions';
 import { flushFolder } from '@reelhost/daemon/platform/flush';
 import { fitStem } from '@reelhost/media/internal';
 
@@ -11,7 +13,7 @@ const PARTIAL = /^(.*)\.[0-9a-f]{8}\.partial$/s;
 const COPY_BYTES = 1024 ** 2;
 const folderCheck = new AsyncLocalStorage<() => Promise<void>>();
 
-/** Writes a partial file beside `path`, and renames it when it is whole. */
+/** Writes a partial file beside `path`, with the permissions of the file there, and renames it when it is whole. */
 export async function writeWhole(path: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
   // Create the folder if necessary, so that hours of work do not fail at the end.
   await makeFolder(dirname(path));
@@ -22,9 +24,12 @@ export async function writeWhole(path: string, bytes: AsyncIterable<Uint8Array>)
 
 async function writeAndRename(path: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
   const partial = join(dirname(path), `${partialStem(path)}.${randomUUID().slice(0, 8)}.partial`);
-  const file = await open(partial, 'wx+');
+  const before = await versionOf(path);
+  const file = await open(partial, 'wx+', before === undefined ? 0o666 : 0o600);
   try {
+    if (before !== undefined) await inheritPermissions(file, path);
     await writeFile(file, bytes);
+    if ((await versionOf(path)) !== before) await inheritPermissions(file, path);
     await file.sync();
     await replaceFile(partial, path).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'ENOENT') throw error;
@@ -35,6 +40,12 @@ async function writeAndRename(path: string, bytes: AsyncIterable<Uint8Array>): P
   } finally {
     await file.close().finally(() => rm(partial, { force: true }));
   }
+}
+
+/** Returns a value that changes with a regular file's permissions, or undefined if there is no such file. */
+async function versionOf(path: string): Promise<bigint | undefined> {
+  const stats = await stat(path, { bigint: true }).catch(throwIfDiskError);
+  return stats?.isFile() ? stats.ctimeNs : undefined;
 }
 
 async function* contentOf(file: FileHandle): AsyncGenerator<Uint8Array> {

@@ -1,6 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -39,6 +39,23 @@ it.each([238, 239, 255])(
     expect(readdirSync(dir)).toEqual([nameOf('a')]);
   },
 );
+
+it('a download has the mode of the file that it replaces from its first byte, and follows a later chmod', async () => {
+  const dir = await scope.tempDir('places');
+  const path = join(dir, 'a.wav');
+  const modes = () => readdirSync(dir).map((name) => statSync(join(dir, name)).mode & 0o7777);
+  await writeWhole(path, Readable.from([Buffer.from('first')]));
+  writeFileSync(join(dir, 'control'), '');
+  expect(new Set(modes()).size).toBe(1);
+  for (const name of readdirSync(dir)) chmodSync(join(dir, name), 0o640);
+  const watched = async function* () {
+    expect(modes()).toEqual([0o640, 0o640, 0o640]);
+    chmodSync(path, 0o4600);
+    yield Buffer.from('second');
+  };
+  await writeWhole(path, watched());
+  expect([readFileSync(path, 'utf8'), statSync(path).mode & 0o7777]).toEqual(['second', 0o600]);
+});
 
 it('two downloads to one path both succeed, although the second removes the partial file of the first', async () => {
   const dir = await scope.tempDir('places');

@@ -2,7 +2,6 @@
 import { execFileSync } from 'node:child_process';
 import {
   chmodSync,
-  chownSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -74,19 +73,32 @@ test.each(['a.txt/', 'a.txt/b', 'a.txt/b/c'])('out=%s says that a file is in the
   await expect(delivery.prepare()).rejects.toThrow(/needs the folder .*a\.txt.*choose another out/);
 });
 
-test.runIf(requires('root', 'program:setfacl')).each([
-  ['640', true, '600'],
-  ['664', true, '640'],
-  ['660', false, '660'],
-])('mode %s in place of a file with an ACL (other group: %s) becomes %s', async (mode, isOtherGroup, expected) => {
+test.runIf(requires('program:setfacl')).each([
+  ['644', 'user::rw- user:4321:r-- group::--- mask::r-- other::---'],
+  ['755', 'user::rwx user:4321:r-- group::--- mask::r-x other::---'],
+  ['600', 'user::rw- user:4321:r-- group::--- mask::--- other::---'],
+])('an output of mode %s in place of a file with an ACL gets %s', async (mode, expected) => {
   const { dir, delivery } = await prepared();
   const [output, file] = [`${await delivery.open()}/a.txt`, `${dir}/done/a.txt`];
   writeFileSync(output, 'new');
   chmodSync(output, mode);
-  if (isOtherGroup) chownSync(file, -1, 4321);
-  execFileSync('setfacl', ['-m', 'u:4321:rw,g::-,o::-', file]);
+  execFileSync('setfacl', ['--set', 'u::rw,u:4321:r,g::-,o::-', file]);
   await delivery.commit();
-  expect([readFileSync(file, 'utf8'), (statSync(file).mode & 0o777).toString(8)]).toEqual(['new', expected]);
+  const acl = execFileSync('getfacl', ['-cnEp', file], { encoding: 'utf8' }).trim().replaceAll('\n', ' ');
+  expect([readFileSync(file, 'utf8'), acl]).toEqual(['new', expected]);
+});
+
+test("the sender's umask decides the mode of a new output, but not of one that replaces a file", async () => {
+  const { dir } = await prepared();
+  chmodSync(`${dir}/done/a.txt`, 0o664);
+  const delivery = new Delivery(`${dir}/done/a`, '', { jobId: 'job', task: 'ocr', umask: 0o077 }, true);
+  const publish = async (_path, to) => {
+    writeFileSync(to, 'new');
+    return { bytes: 3, sha256: '' };
+  };
+  await delivery.fetch({ publish }, files(['.txt', '.new']));
+  await delivery.commit();
+  expect(['txt', 'new'].map((end) => statSync(`${dir}/done/a.${end}`).mode & 0o777)).toEqual([0o664, 0o600]);
 });
 
 test('the folders within names count against the limit of outputs', async () => {

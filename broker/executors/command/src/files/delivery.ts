@@ -42,6 +42,7 @@ export interface Output {
 export class Delivery {
   #folder: string;
   readonly #name: string;
+  #isDownloaded = false;
 
   /**
    * @param taskFiles the real paths of files that each job of the task reads. If one is a database, no output may
@@ -114,6 +115,7 @@ export class Delivery {
     const named = outputs.map(({ suffix, file }) => ({ to: `${this.#partial}/${this.#checked(suffix)}`, file }));
     if (hasTooManyEntries(outputs)) throw invalid(`more than ${MAX_OUTPUTS} files and folders`);
     await this.open();
+    this.#isDownloaded = true;
     const fetchOne = async ({ to, file }: (typeof named)[number]): Promise<void> => {
       if (file === undefined) makeFolder(to);
       else if ((await session.publish(file.path, to)).bytes !== file.bytes)
@@ -139,7 +141,9 @@ export class Delivery {
    * @returns the job's warnings
    * @throws TaskError `output_blocked`
    */
-  async commit(places: Places = { from: this.#partial, to: this.#folder }): Promise<string[]> {
+  async commit(
+    places: Places = { from: this.#partial, to: this.#folder, isDownloaded: this.#isDownloaded },
+  ): Promise<string[]> {
     const old = new ReplacedFiles(this.#folder, this.job);
     const done = await inTurn(this.#folder, () => this.#moveAll(places, old));
     // Flush every folder from the output folder down to each output, because another job may have created one of them

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { keptTexts } from '@reelhost/fixtures/harness';
 import { expect, onTestFinished, test } from 'vitest';
 import { Delivery } from './delivery.js';
-import { narrowedMode } from './existing-file.js';
+import { replacingMode } from './existing-file.js';
 
 type Files = Record<string, string>;
 
@@ -134,12 +134,14 @@ test.each([
 });
 
 test.each([
-  ['644', '640', true, '640'],
-  ['600', '644', true, '600'],
-  ['755', '640', true, '750'],
-  ['644', '640', false, '600'],
-  ['644', '604', false, '600'],
-  ['664', '664', false, '644'],
-])('mode %s in place of %s (same group: %s) becomes %s', (mode, replaced, isSameGroup, expected) => {
-  expect(narrowedMode(Number.parseInt(mode, 8), Number.parseInt(replaced, 8), isSameGroup).toString(8)).toBe(expected);
+  ['644', '640', '640'],
+  ['644', '664', '664'],
+  ['644', '755', '644'],
+  ['755', '640', '750'],
+  ['755', '711', '711'],
+  ['600', '644', '600'],
+  ['700', '644', '700'],
+  ['640', '664', '660'],
+])('mode %s in place of %s becomes %s', (own, replaced, expected) => {
+  expect(replacingMode(Number.parseInt(own, 8), Number.parseInt(replaced, 8)).toString(8)).toBe(expected);
 });

@@ -65,17 +65,13 @@ export function decideReplacement(existing: ExistingFile, output: NewOutput, rul
 }
 
 /**
- * Returns an output's `mode` without the read and write permissions that the mode `replaced` denies to the group and to
- * others. They may execute the output only if they could read or execute the replaced file.
- * POSIX ACLs are ignored: the group bits of a file with an ACL are only the ACL's mask, and the output inherits the
- * default ACL of its folder.
+ * Returns the mode of an output that its program has given the mode `own`, in place of a file with the mode `replaced`.
+ * The output keeps its own executable bit, and gives nothing to a group or to others whom its program has shut out.
  */
-export function narrowedMode(mode: number, replaced: number, isSameGroup: boolean): number {
-  // If the two files have different groups, a user may count as "group" for one and as "others" for the other. So keep
-  // only the permissions that the replaced file gave to both classes.
-  const rights = isSameGroup ? replaced & 0o077 : ((replaced >> 3) & replaced & 0o7) * 0o011;
-  const executeForReaders = (rights & 0o044) >> 2;
-  return mode & (0o700 | rights | executeForReaders);
+export function replacingMode(own: number, replaced: number): number {
+  const allowed = (own & 0o070) === 0 ? 0o700 : (own & 0o007) === 0 ? 0o770 : 0o777;
+  const mode = (own & 0o100) === 0 ? replaced & 0o666 : replaced | ((replaced & 0o444) >> 2);
+  return mode & allowed;
 }
 
 /**

@@ -4,19 +4,25 @@
  * many files.
  */
 import type { Stats } from 'node:fs';
-import { chmod, lchown, lstat, readdir } from 'node:fs/promises';
+import { chmod, lstat, readdir } from 'node:fs/promises';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { replaceFile } from '@reelhost/daemon/fs/file-replacement';
+import { inheritPermissions } from '@reelhost/daemon/fs/inherited-permissions';
 import { haveSameBytes } from '@reelhost/daemon/fs/same-bytes';
 import { TaskError } from '@reelhost/sdk';
-import { decideReplacement, type ExistingFile, narrowedMode, type ReplaceRules } from './existing-file.js';
+import { decideReplacement, type ExistingFile, type ReplaceRules, replacingMode } from './existing-file.js';
 import type { InputSet } from './input-guard.js';
 import type { ReplacedFiles } from './replaced-files.js';
+
+/** Several files get their permissions at once, because each needs a process. */
+const FILES_AT_ONCE = 8;
 
 /** Paths to the staging folder (`from`) and to the folder of `out` (`to`). */
 export interface Places {
   readonly from: string;
   readonly to: string;
+  /** Set if the outputs come from another host, so that no program has chosen their modes. */
+  readonly isDownloaded?: boolean;
 }
 
 /** The planned move of a file, or of a new folder with all its content. */
@@ -25,6 +31,8 @@ export interface Move {
   readonly name: string;
   readonly action: 'create' | 'keep' | 'replace' | 'replaceAndWarn' | 'backUp';
   readonly existing: Stats | undefined;
+  /** The mode that the program has given the output. Unset for a download, and if no file exists. */
+  readonly ownMode?: number | undefined;
   /** The path of the existing file's copy, once that is made. */
   readonly backup?: string | undefined;
 }
@@ -52,12 +60,27 @@ export class OutputMoves {
    * @returns the moves that were made
    */
   async apply(moves: readonly Move[]): Promise<Move[]> {
+    // Copy the permissions first, because a backup may rename the existing file.
+    await this.#inheritPermissions(moves.filter(({ action, existing }) => existing && action !== 'keep'));
     const done: Move[] = [];
     for (const move of await this.#withBackups(moves)) {
       if (await this.#tryMove(move)) done.push(move);
       else done.push(...(await this.apply(await this.#planEntry(move.name))));
     }
     return done;
+  }
+
+  async #inheritPermissions(moves: readonly Move[]): Promise<void> {
+    const { from, to } = this.places;
+    const inherit = async ({ name, ownMode = 0o666 }: Move): Promise<boolean> => {
+      // Make the output readable for its owner, who must open it.
+      if ((ownMode & 0o400) === 0) await chmod(from + name, 0o600).catch(throwIfDiskError);
+      return await inheritPermissions(from + name, to + name, (mode) => replacingMode(ownMode, mode));
+    };
+    for (let at = 0; at < moves.length; at += FILES_AT_ONCE) {
+      const results = await Promise.allSettled(moves.slice(at, at + FILES_AT_ONCE).map(inherit));
+      for (const result of results) if (result.status === 'rejected') throw result.reason;
+    }
   }
 
   /** Makes all backups before the first move, so that no output moves if a backup fails. */
@@ -82,7 +105,8 @@ export class OutputMoves {
     const decision = mustCompare && (await haveSameBytes(from, to)) ? ifSame : otherwise;
     if (decision.action === 'block')
       throw new TaskError('output_blocked', `an output cannot replace ${path}: ${decision.reason}`);
-    return decision.action === 'merge' ? this.plan(name) : [{ name, action: decision.action, existing }];
+    const ownMode = this.places.isDownloaded ? undefined : output.mode;
+    return decision.action === 'merge' ? this.plan(name) : [{ name, action: decision.action, existing, ownMode }];
   }
 
   /**
@@ -93,8 +117,7 @@ export class OutputMoves {
   async #tryMove({ name, action, existing }: Move): Promise<boolean> {
     if (action === 'keep') return true;
     const [from, to] = [this.places.from + name, this.places.to + name];
-    if (existing !== undefined) await limitAccess(from, existing);
-    else if ((await entryAt(to)) !== undefined) return false;
+    if (existing === undefined && (await entryAt(to)) !== undefined) return false;
     try {
       await replaceFile(from, to);
       return true;
@@ -116,18 +139,4 @@ function kindOf(stats: Stats): ExistingFile['kind'] {
   if (stats.isSymbolicLink()) return 'link';
   if (stats.isDirectory()) return 'folder';
   return stats.isFile() ? 'file' : 'special';
-}
-
-/** Makes the output readable by no more users than the file that it replaces. */
-async function limitAccess(output: string, replaced: Stats): Promise<void> {
-  const made = await lstat(output);
-  // Try to give the output the replaced file's group. This fails if this process's user is not in that group.
-  await lchown(output, -1, replaced.gid).catch(() => undefined);
-  const { mode, gid } = await lstat(output);
-  // Limit the mode by the output's original mode too, so that its new group gains no access. The replaced file's mode
-  // alone is not a safe limit, because with an ACL its group bits are the ACL's mask and not the group's permissions.
-  const own = narrowedMode(mode, made.mode, gid === made.gid);
-  const narrowed = narrowedMode(own, replaced.mode, gid === replaced.gid);
-  // Ignore a failure other than a disk error, because some file systems have no permission modes.
-  if (narrowed !== (mode & 0o777)) await chmod(output, narrowed).catch(throwIfDiskError);
 }

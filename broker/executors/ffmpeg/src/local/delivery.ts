@@ -12,10 +12,10 @@ import { lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { chmod, rename, rm } from 'node:fs/promises';
 import { dirname, extname, parse, resolve } from 'node:path';
 import type { FinishedFile } from '@reelhost/daemon/contracts/local-run';
-import { copyAttributes } from '@reelhost/daemon/fs/attributes';
 import { tryBackupName } from '@reelhost/daemon/fs/backups';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { replaceFile } from '@reelhost/daemon/fs/file-replacement';
+import { inheritPermissions } from '@reelhost/daemon/fs/inherited-permissions';
 import { flushFile, flushFolder } from '@reelhost/daemon/platform/flush';
 import { fitStem } from '@reelhost/media/internal';
 import { TaskError } from '@reelhost/sdk';
@@ -68,9 +68,10 @@ export async function bringBeside(from: string, to: string, terms: DeliveryTerms
     // Copy an output that goes to another folder, because a renamed file keeps the ACL of the folder it was made in.
     const isRenamed = dirname(created ?? to) === terms.madeIn && (await takesMode(from, permissions.mode));
     const staged = isRenamed ? from : await copyAnew(from, beside, permissions.mode);
-    if (old !== undefined) await copyAttributes(to, staged);
-    if (!(await applyPermissions(staged, permissions)))
-      terms.notice('permissions', `${to} could not get owner ${permissions.uid} and group ${permissions.gid}`);
+    if (!(await (old === undefined ? applyPermissions(staged, permissions) : inheritPermissions(staged, to)))) {
+      const wanted = `owner ${permissions.uid}, group ${permissions.gid} and mode ${(permissions.mode & 0o777).toString(8)}`;
+      terms.notice('permissions', `${to} could not get ${wanted}`);
+    }
     if (old !== undefined && old.nlink > 1) terms.notice('hard_link', `other hard links to ${to} keep the old content`);
     await rename(staged, beside);
   } catch (error) {

@@ -1,4 +1,4 @@
-/** Gives an output the owner, group and mode that it would have if the user's ffmpeg had written it in place. */
+/** Gives a new output the owner, group and mode that it would have if the user's ffmpeg had created it. */
 
 import { constants, type Stats, statSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';

@@ -1,0 +1,83 @@
+/**
+ * Copies a file's POSIX ACL with the system's tools, because Node has no call for that. It uses the first that works:
+ * GNU cp, which also copies extended attributes; getfacl and setfacl; and Perl, which only confirms that neither file
+ * has an ACL. Other cps are never used: that of uutils leaves a folder's default ACL on the target, and BusyBox's
+ * copies nothing.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import type { Stats } from 'node:fs';
+import type { FileHandle } from 'node:fs/promises';
+import { text } from 'node:stream/consumers';
+import { systemProgram } from '../platform/system-folders.js';
+
+/** A tool reaches the target through its descriptor, so nobody can swap the target for a link. */
+const TARGET = '/proc/self/fd/3';
+/** The number of the system call `getxattr`. */
+const GETXATTR: Partial<Record<NodeJS.Architecture, number>> = { x64: 191, arm64: 8, riscv64: 8, loong64: 8 };
+/** Succeeds if `getxattr` fails for each file with ENODATA or ENOTSUP. */
+const HAS_NO_ACL =
+  '$call = shift; $name = "system.posix_acl_access"; for (@ARGV) { syscall($call, $_, $name, 0, 0) < 0 && ($! == 61 || $! == 95) or exit 1 }';
+
+let isGnuCp = false;
+
+/** The file whose ACL is copied. `path` has no link in it. */
+export interface AclSource extends Pick<Stats, 'gid' | 'mode'> {
+  readonly path: string;
+}
+
+/**
+ * Gives `target` the ACL of `source`, and removes any other. It may also change the target's mode.
+ * @returns `copied` if the source's mode now grants nobody more on the target, `none` if neither file has an ACL and so
+ *   the mode alone decides, and `failed` otherwise
+ */
+export async function copyAcl(
+  source: AclSource,
+  target: FileHandle,
+  isSameGroup: boolean,
+): Promise<'copied' | 'none' | 'failed'> {
+  if (process.platform !== 'linux') return 'none';
+  const succeeds = async (name: string, ...args: string[]): Promise<boolean> =>
+    (await outputOf(name, args, target)) !== undefined;
+  if (isSameGroup) {
+    isGnuCp ||= (await outputOf('cp', ['--version'], target))?.includes('GNU coreutils') === true;
+    if (isGnuCp && (await succeeds('cp', '--attributes-only', '--preserve=mode,xattr', source.path, TARGET)))
+      return 'copied';
+  }
+  const entries = (await outputOf('getfacl', ['-cnEp', source.path], target))?.trim().split('\n');
+  if (entries !== undefined) {
+    // Linux ignores an ACL whose mask is empty.
+    const hasAcl = entries.length > 3 && (isSameGroup || (source.mode & 0o070) !== 0);
+    const wanted = isSameGroup ? entries : forOtherGroup(entries, source.gid);
+    if (await succeeds('setfacl', `--set=${hasAcl ? wanted.join(',') : 'u::rw,g::-,o::-'}`, TARGET))
+      return hasAcl ? 'copied' : 'none';
+  }
+  const call = GETXATTR[process.arch];
+  const isPlain = call !== undefined && (await succeeds('perl', '-e', HAS_NO_ACL, String(call), source.path, TARGET));
+  return isPlain ? 'none' : 'failed';
+}
+
+/**
+ * Rewrites the ACL of a file of the group `gid` for a file of another group. The group `gid` gets a named entry. The
+ * file's new group gets only what every group and others had, because its members may be any of those.
+ */
+function forOtherGroup(entries: readonly string[], gid: number): string[] {
+  const classes = entries.filter((entry) => /^(?:group|other):/.test(entry));
+  const shared = [...'rwx'].filter((right) => classes.every((entry) => entry.slice(-3).includes(right)));
+  const named = entries.map((entry) => entry.replace(/^group::/, `group:${gid}:`));
+  // If the ACL also names `gid`, setfacl keeps the later entry.
+  return [...named, `group::${shared.join('') || '-'}`];
+}
+
+/** Runs a system tool with `target` open as {@link TARGET}. @returns undefined if the tool is missing or fails */
+async function outputOf(name: string, args: readonly string[], target: FileHandle): Promise<string | undefined> {
+  const program = systemProgram(name);
+  if (program === undefined) return undefined;
+  try {
+    const child = spawn(program, args, { env: {}, stdio: ['ignore', 'pipe', 'ignore', target.fd] });
+    const [[code], output] = await Promise.all([once(child, 'close'), child.stdout && text(child.stdout)]);
+    return code === 0 ? (output ?? '') : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,47 @@
+/**
+ * Gives a new file the permissions of the file that it will replace, as if a program had overwritten that in place.
+ * Every output and download goes through it. Whatever cannot be copied, nobody gains access, also not in between.
+ */
+import { constants } from 'node:fs';
+import { type FileHandle, open, realpath, stat } from 'node:fs/promises';
+import { copyAcl } from './acl.js';
+import { throwIfDiskError } from './disk-errors.js';
+
+/**
+ * Gives `file` the owner, group, mode and ACL of the file `replaced`, but no set-ID bit. It does nothing unless
+ * `replaced` is a regular file or a link to one.
+ * @param adapt changes the mode that `file` gets
+ * @returns false if `file` could not get all of them: only root can give a file away, and some disks refuse all changes
+ * @throws a disk error
+ */
+export async function inheritPermissions(
+  file: string | FileHandle,
+  replaced: string,
+  adapt = (mode: number): number => mode,
+): Promise<boolean> {
+  if (typeof file === 'string') {
+    // Follow no link, because in a shared folder another user could have replaced the file with one.
+    const handle = await open(file, constants.O_RDONLY | constants.O_NOFOLLOW);
+    return await inheritPermissions(handle, replaced, adapt).finally(() => handle.close());
+  }
+  const path = await realpath(replaced).catch(throwIfDiskError);
+  const old = path === undefined ? undefined : await stat(path).catch(throwIfDiskError);
+  if (path === undefined || old?.isFile() !== true) return true;
+  const wanted = adapt(old.mode & 0o777);
+  await file.chmod(0o600).catch(throwIfDiskError);
+  await file.chown(-1, old.gid).catch(() => undefined);
+  const isSameGroup = (await file.stat()).gid === old.gid;
+  const acl = await copyAcl({ path, gid: old.gid, mode: old.mode }, file, isSameGroup);
+  const mode = acl === 'failed' ? wanted & 0o700 : acl === 'none' && !isSameGroup ? forOtherGroup(wanted) : wanted;
+  // Change only a mode that differs, because a server may rewrite an NFSv4 ACL at any `chmod`.
+  if (((await file.stat()).mode & 0o7777) !== mode) await file.chmod(mode).catch(throwIfDiskError);
+  // This also removes the file capabilities that cp has copied.
+  await file.chown(old.uid, -1).catch(() => undefined);
+  const now = await file.stat();
+  return now.uid === old.uid && now.gid === old.gid && (now.mode & 0o777) === wanted;
+}
+
+/** With another group, a user may count as "group" for one file and as "others" for the other. Both get what both had. */
+function forOtherGroup(mode: number): number {
+  return (mode & 0o700) | (((mode >> 3) & mode & 0o7) * 0o011);
+}
