@@ -10,6 +10,9 @@ import { readLocalConfig } from './local-config.js';
 const root = realpathSync(mkdtempSync(join(tmpdir(), 'sandbox-keys-')));
 mkdirSync(join(root, 'config'));
 symlinkSync(homedir(), join(root, 'config/to-home'));
+for (const folder of ['linked', 'keys']) mkdirSync(join(root, folder));
+writeFileSync(join(root, 'keys/canary'), '');
+symlinkSync('../keys/canary', join(root, 'linked/canary'));
 afterAll(() => rmSync(root, { recursive: true }));
 
 const places = {
@@ -44,6 +47,21 @@ test.each([
   ],
 ])('refuses %j', (text, message) => {
   expect(() => checkConfig(text, places)).toThrow(message);
+});
+
+test.each([
+  ['sandbox = { read = ["../data"] }', '../data/keys/canary', true],
+  ['sandbox = true\nworking_dir = "../data"', '../data/canary', true],
+  ['sandbox = { read = ["../linked"] }', '../linked/canary', true],
+  ['sandbox = { read = ["../keys"] }', '../linked/canary', true],
+  ['sandbox = { read = ["../data"] }', '../data-keys/canary', false],
+  ['sandbox = { read = ["../data/canary"] }', '../data/canary', false],
+  ['working_dir = "../data"', '../data/canary', false],
+])('%j with the token in %s is refused: %s', (keys, token, isRefused) => {
+  const sent = `[[task]]\nname = "sent"\ngateway = "https://g"\ntoken_file = "${token}"\n`;
+  const check = expect(() => checkConfig(task(keys) + sent, places));
+  if (isRefused) check.toThrow(/^(?!.*canary).*task\[0\].* contains a key or token file.*move that file/s);
+  else check.not.toThrow();
 });
 
 test('a task without the keys, or with sandbox = false, may run anywhere and gets no further flag', () => {

@@ -75,10 +75,25 @@ export function grantProblems(host: SandboxHost): string[] {
     const given = placesOf(host);
     const places = Object.fromEntries(Object.entries(given).map(([name, path]) => [name, real(path)]));
     return grants.flatMap(({ key, path }) => {
-      const problem = grantProblem(real(path), { ...given, ...places });
+      const problem = grantProblem(real(path), { ...given, ...places }) ?? keyProblem(real(path), host);
       return problem === undefined ? [] : `task[${at}].${key}: ${problem}`;
     });
   });
+}
+
+/**
+ * Rejects a folder that contains a key. A mask would hide that file only until it is replaced, as by `sed -i`. The
+ * message omits the file's name, which may be a pasted token.
+ */
+function keyProblem(grant: string, host: SandboxHost): string | undefined {
+  const keys = (host.keyFiles ?? keyFilesOf(host)).flatMap((key) => [
+    real(key),
+    join(real(dirname(key)), basename(key)),
+  ]);
+  const folder = keys.map(dirname).find((parent) => isWithin(parent, grant));
+  if (folder === undefined) return undefined;
+  const fix = 'move that file elsewhere, or name only what the program needs';
+  return `${grant} contains a key or token file of this configuration (in ${folder}), which a sandbox hides; ${fix}`;
 }
 
 /** Whether `read` or `working_dir` shows this path to the sandbox of any task. */

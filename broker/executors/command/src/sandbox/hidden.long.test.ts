@@ -1,7 +1,16 @@
 /** What a sandbox hides. Each test makes the thing itself, and a control shows that the same task reaches it unconfined. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:net';
 import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/contracts/task-sandbox';
 import { requires } from '@reelhost/fixtures/harness';
@@ -81,6 +90,42 @@ describe.runIf(requires('bubblewrap', 'python'))('a sandbox', { timeout: 120_000
     const seen = await both(desk, sh('cd ~/etc; cat settings token reelhost/device.key'), options);
     expect(seen).toEqual({ confined: 'settings ', control: `settings ${SECRET}${SECRET}` });
   });
+
+  test.runIf(requires('root'))(
+    "hides from root's job what others may not read in /etc, unless it is named",
+    async () => {
+      const desk = await makeDesk();
+      const etc = mkdtempSync('/etc/reelhost-test-');
+      onTestFinished(() => rmSync(etc, { recursive: true }));
+      chmodSync(etc, 0o755);
+      for (const [name, mode] of Object.entries({ closed: 0o750, unlisted: 0o711, open: 0o755 }))
+        mkdirSync(`${etc}/${name}`, { mode });
+      const modes = {
+        public: 0o644,
+        'unlisted/a': 0o644,
+        key: 0o640,
+        'closed/a': 0o644,
+        'closed/b': 0o600,
+        'open/key': 0o600,
+      };
+      for (const [name, mode] of Object.entries(modes)) writeFileSync(`${etc}/${name}`, `${name} `, { mode });
+      const script = `cd ${etc}; cat ${Object.keys(modes).join(' ')}; :`;
+      const beyondPublic = async (options, ...words) =>
+        (await desk.print(sh(script, ...words), options)).replace(/^public unlisted\/a /, '+').trim();
+      const granting = (name) => ({ sandbox: { read: [`${etc}/${name}`] } });
+      const naming = (name) => ({ args: { assets: `${etc}/${name}` }, flags: ['--inputs', 'assets'] });
+      expect(await beyondPublic({ sandbox: false })).toBe('+key closed/a closed/b open/key');
+      expect(await beyondPublic({})).toBe('+');
+      expect(await beyondPublic(granting('closed/b'))).toBe('+closed/b');
+      expect(await beyondPublic(granting('closed'))).toBe('+closed/a closed/b');
+      expect(await beyondPublic(granting('open'))).toBe('+open/key');
+      expect(await beyondPublic({}, `${etc}/key`)).toBe('+key');
+      expect(await beyondPublic({ args: { file: `${etc}/closed/b` } }, '{file}')).toBe('+closed/b');
+      expect(await beyondPublic(naming('open'), '{assets}')).toBe('+open/key');
+      expect(await beyondPublic(naming('closed'), '{assets}')).toBe('+closed/a closed/b');
+      expect(await beyondPublic({ args: { file: `${etc}/public`, out: `${etc}/out` } }, '{file}', '{out}')).toBe('+');
+    },
+  );
 
   test("hides the host's /dev/shm, and has only the basic devices", async () => {
     const desk = await makeDesk();

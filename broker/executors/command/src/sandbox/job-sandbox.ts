@@ -27,7 +27,7 @@ import { JobView } from './job-view.js';
 import { brokenSandbox, findMechanism, type Mechanism } from './mechanism.js';
 import { TRY_OVERLAY } from './named-inputs.js';
 import { sandboxVariables, taskFilter } from './profile.js';
-import { routeOf, strictRouteOf } from './route.js';
+import { routeOf, routesOf, strictRouteOf } from './route.js';
 import { INFO_WORDS, PRELUDE, SandboxStart } from './sandbox-start.js';
 import { surveyOf } from './survey.js';
 import { ownersPaths, type SandboxedTask, type TaskView, taskView } from './task-view.js';
@@ -102,7 +102,8 @@ export class JobSandbox {
     const view = new JobView(common.layout);
     let outputs: JobOutputs | undefined;
     try {
-      const inputs = await showInputs(view, files, { task, cwd, inMemory, mayFollowLinks, canOverlay }, job);
+      const options = { task, cwd, inMemory, mayFollowLinks, canOverlay, privateSettings: common.privateSettings };
+      const inputs = await showInputs(view, files, options, job);
       const singleFiles = [...inputs.singleFiles, ...common.files];
       if (out === undefined) await showCompanions(view, singleFiles);
       else {
@@ -169,11 +170,13 @@ export class JobSandbox {
   }
 
   /**
-   * Whether it is worth building the sandbox again: the program has not started, and a file that was to be mounted has
-   * been replaced, moved or removed.
+   * Whether it is worth building the sandbox again: the program has not started, and a file that was to be mounted or
+   * hidden has been replaced, moved or removed.
    */
   async isOutdated(): Promise<boolean> {
-    return !this.isBuilt && (await this.parts.view.isOutdated());
+    if (this.isBuilt) return false;
+    const { view, common } = this.parts;
+    return (await view.isOutdated()) || (await routesOf(common.privateSettings)).length < common.privateSettings.length;
   }
 
   /**

@@ -38,6 +38,10 @@ export class Layout {
     this.#mounts.set(mount.path, mount);
   }
 
+  unmount(path: string): void {
+    this.#mounts.delete(path);
+  }
+
   /** Mounts a file or folder of the host, read-only. */
   show(route: Route): void {
     this.lead(route);

@@ -33,6 +33,8 @@ export interface NamedInputs {
   readonly paths: readonly string[];
   readonly cwd: string;
   readonly inMemory: MemoryFolder;
+  /** The hidden paths in `/etc`. Those in an input folder become visible. */
+  readonly privateSettings: readonly string[];
   mayFollowLinks(): Promise<boolean>;
   canOverlay(folder: string): Promise<boolean>;
 }
@@ -71,6 +73,7 @@ export async function showNamedInputs(
     shown.push(real);
     const isFolder = stats.isDirectory();
     if (isFolder) requireShowable(real, home, hidden);
+    for (const path of inputs.privateSettings) if (isWithin(path, real)) view.layout.unmount(path);
     const isAtStart = isFolder && start !== undefined && (isWithin(start.real, real) || isWithin(real, start.real));
     // A watch's job gets no overlay, because bubblewrap mounts an overlay by path, and another user could swap the
     // folder for a link.

@@ -11,6 +11,7 @@ import type { CommandTemplate } from '../program/launch.js';
 import { installationOf } from './installation.js';
 import { Layout } from './layout.js';
 import { SandboxUnavailable } from './mechanism.js';
+import { privateEntriesIn, SETTINGS_FOLDER } from './private-settings.js';
 import { SYSTEM } from './profile.js';
 import { type Route, routeOf, routesOf, strictRouteOf } from './route.js';
 import { type Touch, userFonts } from './user-fonts.js';
@@ -35,6 +36,8 @@ export interface TaskView {
   readonly otherFonts: readonly string[];
   /** The real paths of the single files that `read` and `command` name. */
   readonly files: readonly string[];
+  /** The real paths in `/etc` that are hidden because other users may not read them. */
+  readonly privateSettings: readonly string[];
 }
 
 /** Lists the paths that the task's own settings name. Any of them may be on a hung mount. */
@@ -74,9 +77,18 @@ export async function taskView(
   const inferred = [...installation.routes, ...fonts.routes];
   for (const route of [...system, ...inferred, ...grants, ...files]) if (route) layout.show(route);
   maskAll(layout, secrets, memoryFolder);
+  const privateSettings = await maskPrivateSettings(layout, grants, memoryFolder);
   const single = [...grants, ...files].flatMap((route) => (route?.stats.isFile() ? [route.real] : []));
   const ungranted = fonts.routes.filter(({ real }) => ![...grants, ...files].some((route) => route?.real === real));
-  return { layout, home: places.home, inferred, fonts: ungranted, otherFonts: fonts.others, files: single };
+  return {
+    layout,
+    home: places.home,
+    inferred,
+    fonts: ungranted,
+    otherFonts: fonts.others,
+    files: single,
+    privateSettings,
+  };
 }
 
 /** Lists reelhost's own files and folders, which the sandbox hides, outer ones first. */
@@ -94,6 +106,19 @@ export async function hiddenRoutes({ sandbox: { places, secrets } }: SandboxedTa
 /** Hides those paths in `hidden` that the mounts added so far would make visible. */
 export function maskAll(layout: Layout, hidden: readonly Route[], memoryFolder: MemoryFolder): void {
   for (const route of hidden) mask(layout, route, memoryFolder);
+}
+
+/** On root's host, hides what other users may not read in `/etc`, unless the task names it. @returns those paths */
+async function maskPrivateSettings(
+  layout: Layout,
+  grants: readonly (Route | undefined)[],
+  memoryFolder: MemoryFolder,
+): Promise<string[]> {
+  const folder = process.geteuid?.() === 0 ? (await routeOf(SETTINGS_FOLDER))?.real : undefined;
+  if (folder === undefined || grants.some((grant) => grant?.real === folder)) return [];
+  const hidden = privateEntriesIn(folder).filter(({ real }) => layout.mountOf(real)?.path === folder);
+  maskAll(layout, hidden, memoryFolder);
+  return hidden.map(({ real }) => real);
 }
 
 function grantsOf({ sandbox, workingDir }: SandboxedTask): (readonly [key: string, path: string])[] {
