@@ -15,7 +15,7 @@ export interface TransferFailure {
   readonly kind: 'outage' | 'away' | 'transient';
   /** How long the failed try took. */
   readonly tryMs: number;
-  /** The pause that the store has requested. */
+  /** The pause that the store has requested. It replaces the backoff. */
   readonly retryAfterMs?: number | undefined;
 }
 
@@ -28,12 +28,12 @@ export class TransferRetries {
    * Counts a failure, and returns the pause before the next try in ms, or undefined if there is no next try.
    * @param jitter a number from 0 to 1, which scales the backoff from half to all of its length
    */
-  pauseAfter({ kind, tryMs, retryAfterMs = 0 }: TransferFailure, jitter = 1): number | undefined {
+  pauseAfter({ kind, tryMs, retryAfterMs }: TransferFailure, jitter = 1): number | undefined {
     if (kind === 'outage') return this.#budgets.outage.pauseAfter(tryMs);
     this.#failures[kind] += 1;
     const failures = this.#failures[kind];
     const backoff = Math.round((backoffMs(RETRY, failures - 1) * (1 + jitter)) / 2);
-    const pauseMs = failures < MAX_TRIES ? Math.max(backoff, retryAfterMs) : undefined;
+    const pauseMs = failures < MAX_TRIES ? (retryAfterMs ?? backoff) : undefined;
     if (kind === 'transient') return pauseMs;
     return this.#budgets.away.pauseAfter(tryMs, pauseMs ?? retryAfterMs) ?? pauseMs;
   }

@@ -72,7 +72,8 @@ export class StoreTries {
     if (!(problem instanceof Response && isStoreAway(problem.status)))
       return this.#retries.pauseAfter({ kind: this.#isOutage ? 'outage' : 'transient', tryMs });
     const header = problem.status === TUNNEL_DOWN ? null : problem.headers.get('retry-after');
-    const retryAfterMs = Math.min(parseRetryAfter(header ?? undefined, Date.now()) ?? 0, MAX_RETRY_AFTER_MS);
+    const requestedMs = parseRetryAfter(header ?? undefined, Date.now());
+    const retryAfterMs = requestedMs === undefined ? undefined : Math.min(requestedMs, MAX_RETRY_AFTER_MS);
     return this.#retries.pauseAfter({ kind: 'away', tryMs, retryAfterMs });
   }
 }

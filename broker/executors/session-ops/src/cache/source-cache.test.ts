@@ -69,7 +69,7 @@ it('is private, and holds nothing of a URL', async () => {
 
 describe('a job gets only what its own URL gives', () => {
   const answer = (status, headers = {}, body = '') =>
-    Array.from({ length: 5 }, () => (_request, response) => response.writeHead(status, headers).end(body));
+    Array.from({ length: 6 }, () => (_request, response) => response.writeHead(status, headers).end(body));
   const sha256 = digestOf(A);
 
   it.each([

@@ -75,9 +75,9 @@ export async function withTries<T>(
       if (signal.aborted) throw new TransferError('aborted', 'the transfer was stopped', { cause: error });
       const awaitsSpace = error.detail === 'store_full' && clock.now() < spaceWaitEndsAt;
       if (reached() > before || awaitsSpace) retries = new TransferRetries();
-      const { isAway, again, retryAfterMs = 0 } = error;
+      const { isAway, again, retryAfterMs } = error;
       const kind = isOutage(error) || isOutage(error.cause) ? 'outage' : isAway ? 'away' : 'transient';
-      const mayRetry = kind === 'outage' || (again && retryAfterMs <= MAX_RETRY_AFTER_MS);
+      const mayRetry = kind === 'outage' || (again && (retryAfterMs ?? 0) <= MAX_RETRY_AFTER_MS);
       const tryMs = clock.now() - startedAt;
       const delay = mayRetry ? retries.pauseAfter({ kind, tryMs, retryAfterMs }, clock.random()) : undefined;
       if (delay === undefined) throw number === 1 ? error : afterTries(error, number);
