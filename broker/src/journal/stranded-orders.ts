@@ -3,15 +3,17 @@
  * leftovers, although an order can hold the only copy of a job's standard input.
  */
 import { readdirSync, renameSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { hasOrdersFolder, ordersFolder } from '@reelhost/daemon/contracts/command-order';
+import { listJobFiles } from '@reelhost/daemon/contracts/local-run';
 import { readClaims } from '@reelhost/daemon/contracts/order-claims';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 import { flushFolderSync } from '@reelhost/daemon/platform/flush';
 
 /**
- * Moves orders to `commands.damaged-STAMP`. The folder `commands` itself stays, with the order of any job that is being
- * submitted, because that job goes into the journal that is opened next.
+ * Moves orders to `commands.damaged-STAMP` and `orders.damaged-STAMP`. The folders themselves stay, with the order of
+ * any command that is being submitted, because that job goes into the journal that is opened next. The fingerprints of
+ * outputs stay for their watch.
  * @param lostAmong selects the ids to move; by default all of them
  */
 export function setOrdersAside(
@@ -19,16 +21,20 @@ export function setOrdersAside(
   stamp: string,
   lostAmong = (ids: readonly string[]): ReadonlySet<string> => new Set(ids),
 ): void {
-  if (!hasOrdersFolder(stateDir)) return;
   const folder = ordersFolder(stateDir);
   // A submitter creates its claim before its order, so list the orders first.
-  const names = readdirSync(folder).filter((name) => name.includes('.'));
+  const ofCommands = hasOrdersFolder(stateDir) ? readdirSync(folder).filter((name) => name.includes('.')) : [];
+  const files = [
+    ...ofCommands.map((name) => ({ path: join(folder, name), id: name.slice(0, name.indexOf('.')) })),
+    ...listJobFiles(stateDir).filter(({ kind }) => kind !== '' && kind !== 'marks'),
+  ];
   const claimed = new Set(readClaims(stateDir).flatMap((claim) => (claim.isAlive() ? claim.jobId : [])));
-  const idOf = (name: string): string => name.slice(0, name.indexOf('.'));
-  const lost = lostAmong(names.map(idOf).filter((id) => !claimed.has(id)));
-  if (lost.size === 0) return;
-  const aside = `${folder}.damaged-${stamp}`;
-  makePrivateFolder(aside);
-  for (const name of names) if (lost.has(idOf(name))) renameSync(join(folder, name), join(aside, name));
-  for (const changed of [aside, folder]) flushFolderSync(changed);
+  const lost = lostAmong(files.map(({ id }) => id).filter((id) => !claimed.has(id)));
+  const moved = files.flatMap(({ id, path }) => (lost.has(id) ? path : []));
+  for (const from of new Set(moved.map(dirname))) {
+    const aside = `${from}.damaged-${stamp}`;
+    makePrivateFolder(aside);
+    for (const path of moved) if (dirname(path) === from) renameSync(path, join(aside, basename(path)));
+    for (const changed of [aside, from]) flushFolderSync(changed);
+  }
 }

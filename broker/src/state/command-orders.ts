@@ -1,5 +1,5 @@
 /**
- * Copies and removes orders, the files that store a queued command.
+ * Copies and removes orders, the files that store a queued command. It leaves those of encodes to encode-orders.ts.
  *
  * - The files with the environment and standard input are removed when the job has succeeded.
  * - All of a job's files are removed before retention deletes the job. Otherwise anybody could enqueue a job with the
@@ -7,7 +7,18 @@
  * - Files left by a crash are removed at the next start, before the socket opens.
  * - A schedule's order is copied for each of its jobs, and is removed with the schedule.
  */
-import { close, closeSync, copyFileSync, fsyncSync, linkSync, openSync, readdirSync, rmSync, statSync } from 'node:fs';
+import {
+  close,
+  closeSync,
+  copyFileSync,
+  existsSync,
+  fsyncSync,
+  linkSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import {
   hasOrdersFolder,
@@ -16,13 +27,15 @@ import {
   orderFile,
   ordersFolder,
 } from '@reelhost/daemon/contracts/command-order';
+import { jobFile, removeLocalOrder } from '@reelhost/daemon/contracts/local-run';
 import { readClaims } from '@reelhost/daemon/contracts/order-claims';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { flushFolderSync } from '@reelhost/daemon/platform/flush';
-import { hasCommandOrder, SCHEDULE_ORDER_PREFIX, scheduleOrderId } from '@reelhost/protocol/internal';
+import { hasCommandOrder, LOCAL_RUN_TASK, SCHEDULE_ORDER_PREFIX, scheduleOrderId } from '@reelhost/protocol/internal';
 import type { Engine, StoredState } from '../core/index.js';
 import type { MaintenanceTask } from '../guards/housekeeping.js';
 import type { Journal } from '../journal/journal.js';
+import { forgetEncode, removeToken, sweepEncodes } from './encode-orders.js';
 
 const PRIVATE_FILES: readonly OrderFile[] = ['env', 'stdin'];
 const LARGE_BYTES = 16 * 1_048_576;
@@ -68,14 +81,19 @@ export class CommandOrders implements MaintenanceTask {
     }, 'orders.not_copied');
   }
 
-  /** Removes the environment and input of a job that has succeeded, or all files of a removed or replaced schedule. */
+  /** Removes the secrets and input of a job that has succeeded, or all files of a removed or replaced schedule. */
   close(id: string): void {
-    this.#attempt(() => this.#remove(id, id.startsWith(SCHEDULE_ORDER_PREFIX) ? ORDER_FILES : PRIVATE_FILES));
+    this.#attempt(() => {
+      if (id.startsWith(SCHEDULE_ORDER_PREFIX)) this.#remove(id, ORDER_FILES);
+      else if (hasCommandOrder(id)) this.#remove(id, PRIVATE_FILES);
+      else removeToken(this.stateDir, id);
+    });
   }
 
   /** Removes a job's order. @throws a file system error, in which case the job must stay in the journal */
-  forget(jobId: string): void {
+  forget(jobId: string, task?: string): void {
     if (hasCommandOrder(jobId)) this.#remove(jobId, ORDER_FILES);
+    else if (task === LOCAL_RUN_TASK) forgetEncode(this.stateDir, jobId);
   }
 
   /**
@@ -83,7 +101,10 @@ export class CommandOrders implements MaintenanceTask {
    * leftover order cannot run, because the journal still records the job's id as used.
    */
   remove(jobId: string): void {
-    this.#attempt(() => this.forget(jobId));
+    this.#attempt(() => {
+      this.forget(jobId);
+      if (existsSync(jobFile(this.stateDir, jobId, 'json'))) removeLocalOrder(this.stateDir, jobId);
+    });
   }
 
   /**
@@ -91,6 +112,7 @@ export class CommandOrders implements MaintenanceTask {
    * the journal's jobs and schedules as `stored`.
    */
   sweep(stored?: Pick<StoredState, 'jobs' | 'schedules'>): void {
+    if (stored !== undefined) this.#attempt(() => sweepEncodes(this.stateDir, this.journal, stored));
     if (!hasOrdersFolder(this.stateDir)) return;
     this.#attempt(() => {
       // A submitting process creates a claim file before it writes an order, and keeps it until the job is in the

@@ -3,8 +3,6 @@
  * which jobs must stay.
  */
 
-import { rmSync } from 'node:fs';
-import { jobFile, LOCAL_RUN_TASK, removeLocalOrder } from '@reelhost/daemon/contracts/local-run';
 import type { JobView } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { withBroker } from '../client/connect/broker-access.js';
@@ -20,7 +18,7 @@ import {
 } from '../client/jobs/job-filter.js';
 import { findJobs, shortId } from '../client/jobs/job-ids.js';
 import { isAwaited } from '../client/state-dir/awaited-jobs.js';
-import { readSteps, stepRefusal } from '../client/steps/steps.js';
+import { stepRefusal } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
@@ -94,14 +92,9 @@ async function removeAll(
     const ofStep = stepRefusal(job, 'remove');
     if (ofStep !== undefined) return void refusals.set(job.id, ofStep);
     try {
-      const steps = await readSteps(client, job);
       await client.remove(job.id);
       removed.add(job.id);
       refusals.delete(job.id);
-      for (const { id } of [job, ...steps].filter(({ task }) => task === LOCAL_RUN_TASK)) {
-        removeLocalOrder(requireStateDir(client), id);
-        rmSync(jobFile(requireStateDir(client), id, 'token'), { force: true });
-      }
     } catch (error) {
       if (!(error instanceof BrokerError && ['remove_rejected', 'not_found'].includes(error.code))) throw error;
       if (error.details.reason === 'owner_only') throw new CommandError(ExitCode.usage, error.message);
@@ -111,8 +104,8 @@ async function removeAll(
     }
   };
   // Remove dependents before their dependencies, which the broker may otherwise refuse to remove. It handles requests
-  // in the order sent, but the loop still has to retry refusals in two cases. A dependent's request may be sent late,
-  // if reading its steps took several pages. And the sorting misses a dependency on another job's step.
+  // in the order sent, but the loop still has to retry refusals, because the sorting misses a dependency on another
+  // job's step.
   let round = inDependencyOrder(jobs.toReversed(), views).reverse();
   while (round.length > 0) {
     const before = removed.size;

@@ -4,7 +4,7 @@
  */
 
 import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
-import { LOCAL_RUN_TASK, readLocalOrder, renewLocalOrder } from '@reelhost/daemon/contracts/local-run';
+import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/contracts/local-run';
 import { type BrokerClient, BrokerError, type JobOutcome } from '@reelhost/sdk';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';
 import { withBroker } from '../client/connect/broker-access.js';
@@ -132,7 +132,7 @@ export async function retryAll(
     if (revived.has(job.id)) return;
     try {
       const why = isLocal(job)
-        ? (stepRefusal(job, 'retry') ?? renewOrder(client, job))
+        ? (stepRefusal(job, 'retry') ?? encodeRefusal(client, job))
         : 'only the server or program that sent it can do that';
       if (why !== undefined) return void refusals.set(job.id, why);
       const reply = await client.retry(job.id);
@@ -166,12 +166,10 @@ export async function retryAll(
   return { retried, refusals };
 }
 
-/** Keeps the order of a job of `run` from expiring. @returns the reason if the job cannot run again */
-function renewOrder(client: BrokerClient, { id, task }: JobEntry): string | undefined {
+/** Returns the reason if the job is an encode that cannot run again. */
+function encodeRefusal(client: BrokerClient, { id, task }: JobEntry): string | undefined {
   if (task !== LOCAL_RUN_TASK) return undefined;
   const order = readLocalOrder(requireStateDir(client), id);
   if (order === null) return 'its ffmpeg command is no longer kept, or belongs to another user; run it again';
-  if (order.pipes !== undefined) return 'it used standard input or output; run the command again';
-  renewLocalOrder(requireStateDir(client), id);
-  return undefined;
+  return order.pipes && 'it used standard input or output; run the command again';
 }

@@ -37,7 +37,7 @@ export function stepAdvice(
 }
 
 /**
- * Whether an encode can be retried. Its order must not have expired. It must also not use standard input or output,
+ * Whether an encode can be retried. It must have an order, which does not use standard input or output,
  * because those pipes closed when the `run` command exited.
  */
 function canRetryEncode(stateDir: string, jobId: string): boolean {

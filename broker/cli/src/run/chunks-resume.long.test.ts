@@ -55,7 +55,8 @@ withFfmpeg('repeats only the chunk in progress after each kill, and none after a
     { id, state: 'done' },
   ]);
   expect(host.hidden()).toEqual([]);
-  expect(readdirSync(host.path('h/state/orders')).filter((name) => name.endsWith('.json'))).toHaveLength(2);
+  await host.reelhost(`remove ${id}`);
+  expect(readdirSync(host.path('h/state/orders')).filter((name) => name.startsWith(id))).toEqual([]);
 });
 
 withFfmpeg('pauses and stops between two chunks, and starts over with a changed input', async () => {

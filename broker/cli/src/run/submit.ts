@@ -1,18 +1,15 @@
 /** Submits a local user's ffmpeg command to the host, for `run` and `watch`. */
 
 import { randomBytes } from 'node:crypto';
-import { rmSync } from 'node:fs';
 import { basename } from 'node:path';
 import { freeChunks, jobsWithChunks, removeChunks } from '@reelhost/daemon/contracts/kept-chunks';
 import {
   type FoundFile,
-  isOrderSweepDue,
   jobFile,
   LOCAL_RUN_TASK,
   type LocalPipes,
   type PresetOrder,
   removeLocalOrder,
-  renewLocalOrder,
   writeLocalOrder,
 } from '@reelhost/daemon/contracts/local-run';
 import { passedVariables } from '@reelhost/daemon/contracts/run-variables';
@@ -21,7 +18,6 @@ import { isInterruptedStep } from '@reelhost/protocol/internal';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
 import { codeOf, inspect, requireStateDir } from '../client/connect/connection.js';
 import { clearFleetOf } from '../client/jobs/cancelled-encode.js';
-import { selectJobs, UNFINISHED } from '../client/jobs/job-filter.js';
 import type { JobOptions } from '../client/jobs/job-options.js';
 import { enqueueJob } from '../client/jobs/unconfirmed-job.js';
 import type { StepSignals } from '../client/steps/step-signals.js';
@@ -55,7 +51,6 @@ export async function submit(
   const user = { umask: process.umask(), gid: process.getegid?.(), variables: passedVariables(unchecked) };
   const { priority, uses, exclusive, timeoutMs } = options;
   const terms = { priority, uses, exclusive, timeoutMs };
-  if (isOrderSweepDue(requireStateDir(client))) await renewUnfinished(client);
   writeLocalOrder(requireStateDir(client), id, {
     schema: 'reelhost.run/1',
     argv,
@@ -68,10 +63,7 @@ export async function submit(
   await freeChunksOfFailedDuplicates(client, { ...command, argv });
   const replaceable = options.step === undefined ? [] : await endedWithChunks(client, { ...command, argv });
   const args = { title: titleOf(argv) };
-  const discardOrder = (): void => {
-    removeLocalOrder(requireStateDir(client), id);
-    rmSync(jobFile(requireStateDir(client), id, 'token'), { force: true });
-  };
+  const discardOrder = (): void => removeLocalOrder(requireStateDir(client), id);
   try {
     signals?.cover(id);
     const job = await enqueueJob(client, { ...options, id, task: LOCAL_RUN_TASK, args });
@@ -84,12 +76,6 @@ export async function submit(
     await signals?.release(error);
     throw error;
   }
-}
-
-/** Keeps the orders of unfinished jobs from expiring, because a job may run or wait for longer than orders are kept. */
-async function renewUnfinished(client: BrokerClient): Promise<void> {
-  const { jobs } = await selectJobs(client, { keys: [LOCAL_RUN_TASK], states: UNFINISHED }, true);
-  for (const { id } of jobs) renewLocalOrder(requireStateDir(client), id);
 }
 
 /**

@@ -180,8 +180,8 @@ describe('job commands', { timeout: 180_000 }, () => {
     const gate = await user.ok('submit', 'hold', file('weeks'));
     const encode = ['--', '-f', 'lavfi', '-i', 'sine=d=0.1'];
     const id = await user.ok('run', '--detach', '--after', gate, ...encode, 'late.wav');
-    user.write('home/state/orders/swept', `0 ${Date.now() - 3_600_000}\n`);
-    for (const name of [`${id}.json`, 'swept']) utimesSync(join(user.dir, 'home/state/orders', name), 1e9, 1e9);
+    utimesSync(join(user.dir, `home/state/orders/${id}.json`), 1e9, 1e9);
+    await user.ok('restart', 'broker');
     await user.ok('run', ...encode, 'now.wav');
     user.write('weeks');
     await user.ok('wait', id);

@@ -1,8 +1,6 @@
 /**
  * Fingerprints the outputs of an encode, so that the file's next encode may replace them. A result that its owner has
  * edited gets no fingerprint.
- *
- * If no watch has seen an encode succeed within seven days, the file's next result may get a longer name.
  */
 import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';

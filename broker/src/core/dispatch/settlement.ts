@@ -6,7 +6,7 @@
  */
 
 import { BROKER_FAILURES, type BrokerFailure, partsQueue } from '@reelhost/protocol';
-import { hasCommandOrder } from '@reelhost/protocol/internal';
+import { hasCommandOrder, LOCAL_RUN_TASK } from '@reelhost/protocol/internal';
 import { isPrivate } from '../jobs/access.js';
 import { isNeedless, unlink } from '../jobs/dependencies.js';
 import {
@@ -207,7 +207,9 @@ function finish(core: Core, job: Job, end: Extract<Transition, { to: 'completed'
   if (job.blockers > 0) unlink(core, job);
   if (job.args !== null) core.residentArgsBytes -= job.argsBytes;
   core.recent.add(job);
-  if (hasCommandOrder(job.id) && !hasFailed(job)) core.effects.push({ kind: 'closeOrder', jobId: job.id });
+  // An encode's id has no mark, because a watch or a chunk derives it.
+  const hasOrder = hasCommandOrder(job.id) || job.definition.task === LOCAL_RUN_TASK;
+  if (hasOrder && !hasFailed(job)) core.effects.push({ kind: 'closeOrder', jobId: job.id });
   notifySubscribers(core, job);
   if (job.step !== null) leaveParent(core, job, core.jobs.get(job.step.parent));
   core.queuedFirings.get(job.id)?.();

@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { requires, Scope } from '@reelhost/fixtures/harness';
-import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
-import { noteWorkFolder, sweepWorkFolders, workFolderName, writeLocalOrder } from './local-run.js';
+import { afterEach, expect, it } from 'vitest';
+import { noteWorkFolder, sweepWorkFolders, workFolderName } from './local-run.js';
 
 const scope = new Scope();
 afterEach(() => scope.close());
@@ -45,19 +45,4 @@ it('leaves the temporary files of other executors alone, whatever their pid, unl
   noteWorkFolder(stateDir, 'job', join(stateDir, workFolderName('job')));
   await sweepWorkFolders(stateDir);
   expect(readdirSync(join(stateDir, 'work')).sort()).toEqual(['job', ...names]);
-});
-
-it('keeps an order while the clock is a year ahead for a moment, and removes it once it is old', async () => {
-  const stateDir = await scope.tempDir();
-  const began = Date.now();
-  const clock = vi.spyOn(Date, 'now');
-  onTestFinished(() => clock.mockRestore());
-  const keepsFirst = (id: string, days: number): boolean => {
-    const now = began + days * 86_400_000;
-    clock.mockReturnValue(now);
-    writeLocalOrder(stateDir, id, { schema: 'reelhost.run/1', argv: [] });
-    utimesSync(join(stateDir, 'orders/swept'), now / 1_000, now / 1_000);
-    return existsSync(join(stateDir, 'orders/0.json'));
-  };
-  expect([0, 365, 1, 8, 9].map((days, at) => keepsFirst(String(at), days))).toEqual([true, true, true, true, false]);
 });

@@ -4,16 +4,15 @@
  * Such a command may name any file of that user, so it must never come from anybody else. The job itself therefore
  * carries no command. Its order is a file in the state directory, named after the job's id. A gateway cannot create
  * one, because the ops of its sessions write only in their own folders. Neither can another user who may open the
- * broker's socket.
+ * broker's socket. The broker removes the order with its job.
  */
 
-import { type BigIntStats, existsSync, lstatSync, readdirSync, rmSync, statSync, utimesSync } from 'node:fs';
+import { type BigIntStats, existsSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { isForeign } from '@reelhost/protocol';
 import { readOwnedFile } from '../fs/owned-file.js';
 import { makePrivateFolder } from '../fs/private-folder.js';
 import { writeWhole } from '../fs/whole-file.js';
-import { RetentionClock } from './retention-clock.js';
 
 export { LOCAL_RUN_TASK } from './local-run-task.js';
 export { noteWorkFolder, sweepWorkFolders, workFolderName } from './work-folders.js';
@@ -158,28 +157,16 @@ export function markOf({ size, mtimeNs }: BigIntStats): string {
   return `${size}:${mtimeNs}`;
 }
 
-/** How long an order is kept, which equals the broker's default for finished jobs. */
-const KEPT_MS = 7 * 86_400_000;
 const FOLDER = 'orders';
-/** The file whose modification time dates the last sweep for old orders. */
-const SWEPT = 'swept';
-const SWEEP_EVERY_MS = 3_600_000;
-const FINISHED = '.finished';
+/** The files that go with a job's order. `log` and `stdout` are those of earlier releases. */
+const JOB_FILES = ['token', 'log', 'stdout', 'report', 'finished', 'steps', 'kept', 'json'] as const;
 const JOB_ID = /^[0-9a-f]{32}$/;
 
 /** Writes an order before its job is enqueued. @throws the error of the file system */
 export function writeLocalOrder(stateDir: string, jobId: string, order: LocalRunOrder): void {
-  const folder = openOrders(stateDir);
-  // Remove old orders only for a newly submitted job, not for a part or a clean-up job. Only the submitter of a new job
-  // first renews the orders of the unfinished jobs, which could otherwise be removed as old.
-  if (order.step === undefined && order.clears === undefined && isOrderSweepDue(stateDir)) removeOldOrders(folder);
+  openOrders(stateDir);
   // Replace an existing order, because two watches of one folder submit a file under the same job id.
-  writeWhole(join(folder, `${jobId}.json`), JSON.stringify(order));
-}
-
-/** Whether a sweep is due, so that {@link writeLocalOrder} will remove the expired orders for the next new job. */
-export function isOrderSweepDue(stateDir: string): boolean {
-  return Math.abs(ageMs(join(stateDir, FOLDER, SWEPT))) >= SWEEP_EVERY_MS;
+  writeWhole(jobFile(stateDir, jobId, 'json'), JSON.stringify(order));
 }
 
 /** Creates the private folder of the orders. @returns its path */
@@ -188,49 +175,35 @@ export function openOrders(stateDir: string): string {
   return join(stateDir, FOLDER);
 }
 
-/** Returns the path of one of a job's files in the orders' folder. Such a file expires like an order. */
+/** Returns the path of one of a job's files in the orders' folder. */
 export function jobFile(
   stateDir: string,
   jobId: string,
-  kind: 'log' | 'stdout' | 'report' | 'token' | 'steps' | 'marks' | `${number}.list`,
+  kind: (typeof JOB_FILES)[number] | 'marks' | `${number}.list`,
 ): string {
   return join(stateDir, FOLDER, `${jobId}.${kind}`);
 }
 
-/** Lists the names in the orders' folder. A name is a job's id, a dot and a kind, but a folder of pipes has no kind. */
-export function listJobFiles(stateDir: string): { name: string; id: string; kind: string }[] {
+/** Lists the orders' folder. A name is a job's id, a dot and a kind, but a folder of pipes has no kind. */
+export function listJobFiles(stateDir: string): { path: string; id: string; kind: string }[] {
   const names = existsSync(join(stateDir, FOLDER)) ? readdirSync(join(stateDir, FOLDER)) : [];
   return names.map((name) => {
     const [id = '', ...rest] = name.split('.');
-    return { name, id, kind: rest.join('.') };
+    return { path: join(stateDir, FOLDER, name), id, kind: rest.join('.') };
   });
 }
 
-/** Keeps the order of a job that runs for days from expiring. */
-export function renewLocalOrder(stateDir: string, jobId: string): void {
-  const paths = ['json', 'token', 'steps'].map((kind) => join(stateDir, FOLDER, `${jobId}.${kind}`));
-  for (const path of paths) if (existsSync(path)) utimesSync(path, new Date(), new Date());
-}
-
-/**
- * Removes the order, log, report and list of finished outputs of a job that will not run again. The file with the
- * outputs' fingerprints stays, because a watch may still need it.
- */
+/** Removes a job's order and the files beside it, except the outputs' fingerprints, which a watch may still need. */
 export function removeLocalOrder(stateDir: string, jobId: string): void {
-  for (const suffix of ['.json', '.log', '.report', FINISHED])
-    rmSync(join(stateDir, FOLDER, jobId + suffix), { force: true });
+  const order = readLocalOrder(stateDir, jobId);
+  const lists = order === null ? [] : pipedLists(order, stateDir, jobId);
+  for (const path of [...lists, ...JOB_FILES.map((kind) => jobFile(stateDir, jobId, kind))])
+    rmSync(path, { force: true });
 }
 
-function ageMs(path: string, now: number = Date.now()): number {
-  return now - (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0);
-}
-
-function removeOldOrders(folder: string): void {
-  // `RetentionClock` rewrites the file `SWEPT` once an hour, which also records the time of this sweep.
-  const now = new RetentionClock(join(folder, SWEPT)).now();
-  for (const name of readdirSync(folder))
-    if (name !== SWEPT && ageMs(join(folder, name), now) > KEPT_MS)
-      rmSync(join(folder, name), { force: true, recursive: true });
+/** Returns the stored copies of the concat lists that the job's command has read from pipes. */
+export function pipedLists({ argv }: LocalRunOrder, stateDir: string, jobId: string): string[] {
+  return argv.flatMap((word, at) => (word.endsWith(`/${jobId}.${at}.list`) ? jobFile(stateDir, jobId, `${at}.list`) : []));
 }
 
 /** A complete output that is still under its hidden name `beside`, and is yet to be renamed to `to`. */
@@ -252,12 +225,12 @@ export interface FinishedFile {
 
 /** Durably records all outputs of a job. Call it before the first output is renamed to its final name. */
 export function noteFinished(stateDir: string, jobId: string, files: readonly FinishedFile[]): void {
-  writeWhole(join(stateDir, FOLDER, `${jobId}${FINISHED}`), JSON.stringify(files));
+  writeWhole(jobFile(stateDir, jobId, 'finished'), JSON.stringify(files));
 }
 
 /** Returns the outputs that an earlier attempt of the job recorded with {@link noteFinished}. */
 export function readFinished(stateDir: string, jobId: string): readonly FinishedFile[] {
-  const path = join(stateDir, FOLDER, `${jobId}${FINISHED}`);
+  const path = jobFile(stateDir, jobId, 'finished');
   return existsSync(path) ? (JSON.parse(readOwnedFile(path)) as FinishedFile[]) : [];
 }
 

@@ -1,7 +1,6 @@
-/**
- * Stores the fingerprints of the outputs that the ffmpeg executor has delivered, for a watch to read. The stored file
- * is removed together with the old orders.
- */
+/** Stores the fingerprints of the outputs that the ffmpeg executor has delivered, for a watch to read. */
+import { existsSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { readOwnedFile } from '../fs/owned-file.js';
 import { writeWhole } from '../fs/whole-file.js';
 import { fileMark, jobFile } from './local-run.js';
@@ -27,4 +26,14 @@ export function readOutputMarks(stateDir: string, jobId: string): readonly strin
   } catch {
     return undefined;
   }
+}
+
+/** Removes the fingerprints, unless a watch has yet to record the job's outcome. */
+export function removeOutputMarks(stateDir: string, jobId: string): void {
+  if (!existsSync(awaitedMarker(stateDir, jobId))) rmSync(jobFile(stateDir, jobId, 'marks'), { force: true });
+}
+
+/** Returns the path of the empty file that exists while a watch has not recorded the job's outcome. */
+export function awaitedMarker(stateDir: string, jobId: string): string {
+  return join(stateDir, 'awaited', jobId);
 }

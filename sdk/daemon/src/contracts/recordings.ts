@@ -80,7 +80,7 @@ async function recordedFiles(folder: string): Promise<string[]> {
   return files;
 }
 
-/** The file that holds the path of a kept recording. It lies beside the order of the job, and expires like it. */
+/** The file that holds the path of a kept recording. It lies beside the order of the job, and is removed with it. */
 function pathFile(stateDir: string, jobId: string): string {
   return join(stateDir, 'orders', `${jobId}.kept`);
 }

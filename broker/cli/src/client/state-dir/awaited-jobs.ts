@@ -1,13 +1,12 @@
 /** Marks the jobs whose outcome a watch has not recorded yet, so that `clean` keeps them. A marker is an empty file. */
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-
-const FOLDER = 'awaited';
+import { dirname } from 'node:path';
+import { awaitedMarker } from '@reelhost/daemon/contracts/output-marks';
 
 export function setAwaited(stateDir: string, jobId: string, awaited: boolean): void {
-  const file = join(stateDir, FOLDER, jobId);
+  const file = awaitedMarker(stateDir, jobId);
   try {
-    mkdirSync(join(stateDir, FOLDER), { recursive: true, mode: 0o700 });
+    mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
     if (awaited) writeFileSync(file, '', { mode: 0o600 });
     else rmSync(file, { force: true });
   } catch {
@@ -17,5 +16,5 @@ export function setAwaited(stateDir: string, jobId: string, awaited: boolean): v
 }
 
 export function isAwaited(stateDir: string, jobId: string): boolean {
-  return existsSync(join(stateDir, FOLDER, jobId));
+  return existsSync(awaitedMarker(stateDir, jobId));
 }

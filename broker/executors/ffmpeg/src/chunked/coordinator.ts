@@ -3,12 +3,12 @@
  * (fleet-run.ts). modes.ts tracks whether the job holds a slot, waits or works itself. The job's folder of chunks
  * survives every failure that a retry could fix.
  */
-import { readdirSync, rmSync, statSync } from 'node:fs';
+import { readdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { StreamingFfprobe } from '@reelhost/chunked';
 import { chunkParentOf } from '@reelhost/daemon/contracts/chunk-notes';
 import { chunkFolderOf, openChunkFolder, removeChunks } from '@reelhost/daemon/contracts/kept-chunks';
-import { jobFile, type LocalRunOrder, markOf } from '@reelhost/daemon/contracts/local-run';
+import { type LocalRunOrder, markOf } from '@reelhost/daemon/contracts/local-run';
 import { isDiskError, pathExists } from '@reelhost/daemon/fs/disk-errors';
 import { fullDiskCode } from '@reelhost/protocol/internal';
 import { BrokerError, type JsonObject, TaskError } from '@reelhost/sdk';
@@ -58,14 +58,13 @@ export class Coordinator {
 
   /** Runs the whole job and cleans up after it, whether or not the job has chunks. */
   async around(work: () => Promise<JsonObject>): Promise<JsonObject> {
-    const { order, stateDir, context } = this.job;
+    const { order, context } = this.job;
     try {
       const result = await this.memoryWait.around(
         () => this.#despiteKills(work),
         () => this.#startOver(),
       );
       await this.discard();
-      rmSync(jobFile(stateDir, context.jobId, 'token'), { force: true });
       return result;
     } catch (cause) {
       const error = asDiskFailure(cause, order);
@@ -123,7 +122,7 @@ export class Coordinator {
     return { ...report, notices: [...this.notices, ...((report['notices'] ?? []) as JsonObject[])] };
   }
 
-  /** Cancels all parts, and removes their files. */
+  /** Cancels all parts, and removes the chunks. */
   async discard(): Promise<void> {
     await this.steps.cancelAll();
     await removeChunks(this.job.stateDir, this.job.context.jobId);

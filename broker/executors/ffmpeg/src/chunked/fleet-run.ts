@@ -12,7 +12,6 @@ import {
   jobFile,
   type LocalRunOrder,
   removeLocalOrder,
-  renewLocalOrder,
 } from '@reelhost/daemon/contracts/local-run';
 import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { readFailureOf, readSettingsFile } from '@reelhost/daemon/fs/settings-file';
@@ -158,7 +157,6 @@ async function encodeWithRetries(
       const hasWorked = hasReachedRunner(workplace) || (contact.outage !== undefined && contact.isKnown);
       if (!isOutage(error) || !hasWorked) throw asTaskError(error);
       showWait(fleet.coordinator, error.message);
-      renewLocalOrder(job.stateDir, job.context.jobId);
       await wait(TRY_AGAIN_MS, undefined, { signal: job.context.signal });
     }
   }
@@ -223,7 +221,6 @@ function optionsOf(fleet: FleetJob, workplace: Workplace): EncodeOptions {
       if (event.type === 'warning') coordinator.log(`warning: ${event.why}\n`);
       if (event.type !== 'opened') return;
       reporter.waitingForFleet = undefined;
-      renewLocalOrder(job.stateDir, jobId);
       writeFile(join(workplace.folder, REACHED), '').catch(() => undefined);
     },
   };
@@ -250,6 +247,7 @@ async function runAtOnce(
     if (SIGNALLED.includes(exitCode)) throw new TaskError('killed', 'ffmpeg was killed');
     return { exitCode, stderrTail };
   } finally {
+    // The broker knows no job with this id, and so would not remove its files.
     removeLocalOrder(job.stateDir, context.jobId);
   }
 }

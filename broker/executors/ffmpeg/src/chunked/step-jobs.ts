@@ -14,8 +14,6 @@ import {
   jobFile,
   LOCAL_RUN_TASK,
   type LocalRunOrder,
-  removeLocalOrder,
-  renewLocalOrder,
   writeLocalOrder,
 } from '@reelhost/daemon/contracts/local-run';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
@@ -156,9 +154,8 @@ export class StepJobs {
     }
   }
 
-  /** Removes the orders and logs of all parts. */
+  /** Empties the list of parts. */
   forget(): void {
-    for (const id of this.#ids()) removeLocalOrder(this.job.stateDir, id);
     rmSync(this.#list, { force: true });
   }
 
@@ -187,7 +184,6 @@ export class StepJobs {
     const client = await this.#broker();
     signal.throwIfAborted();
     appendFileSync(this.#list, `${id}\n`, { mode: 0o600 });
-    renewLocalOrder(stateDir, context.jobId);
     writeLocalOrder(stateDir, id, order);
     const args = { title: `a step of job ${context.jobId.slice(0, 8)}`, attempt: context.attempt ?? 1 };
     for (;;) {

@@ -1,0 +1,50 @@
+/**
+ * Migrates what ffmpeg has printed from `orders/ID.log` and `orders/ID.stdout`, where releases before 0.16.0 store it,
+ * into the job's output. A migration that was interrupted continues, because the writer skips the bytes that it has.
+ */
+import { createReadStream, existsSync, rmSync } from 'node:fs';
+import { jobFile, listJobFiles } from '@reelhost/daemon/contracts/local-run';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { jobFolder, outputDirOf, piecesIn } from '@reelhost/daemon/output/pieces';
+import { OutputWriter } from '@reelhost/daemon/output/writer';
+import { wholeOfQueue } from '@reelhost/protocol';
+import type { Journal } from '../journal/journal.js';
+
+const STREAMS = { log: 'stderr', stdout: 'stdout' } as const;
+const EXECUTION_ID = 'orders';
+/** Each of the two files has at most 256 MiB, so nothing is dropped. */
+const MAX_OUTPUT_BYTES = 512 * 1_048_576;
+
+/** @throws the error of the file system. The files that are left are migrated at the next start. */
+export async function migrateEncodeLogs(
+  stateDir: string,
+  journal: Pick<Journal, 'findJob'>,
+  hostReserveBytes: number,
+): Promise<void> {
+  const outputDir = outputDirOf(stateDir);
+  for (const jobId of new Set(listJobFiles(stateDir).flatMap(({ id, kind }) => (kind in STREAMS ? id : [])))) {
+    const job = journal.findJob(jobId);
+    if (job === null || job === 'expired') continue;
+    // An executor that has outlived the last broker may still write a running job's log, and read those of the parts.
+    if (job.state === 'executing' || wholeOfQueue(job.definition.queue) !== undefined) continue;
+    // A job that has other output has run again, and the old log would look like its last run.
+    const tag = Buffer.from(EXECUTION_ID).toString('hex');
+    if (piecesIn(jobFolder(outputDir, jobId)).some((piece) => piece.tag !== tag)) continue;
+    makePrivateFolder(outputDir);
+    const source = { jobId, executionId: EXECUTION_ID, attempt: job.attempt };
+    const writer = new OutputWriter(outputDir, source, { maxOutputBytes: MAX_OUTPUT_BYTES, hostReserveBytes });
+    const kinds = (['log', 'stdout'] as const).filter((kind) => existsSync(jobFile(stateDir, jobId, kind)));
+    let offset = 0;
+    for (const kind of kinds)
+      for await (const bytes of createReadStream(jobFile(stateDir, jobId, kind)) as AsyncIterable<Buffer>) {
+        writer.write(STREAMS[kind], bytes, offset);
+        offset += bytes.length;
+      }
+    await writer.flush();
+    if (writer.problem !== undefined) {
+      rmSync(jobFolder(outputDir, jobId), { recursive: true, force: true });
+      throw new Error(writer.problem);
+    }
+    for (const kind of kinds) rmSync(jobFile(stateDir, jobId, kind));
+  }
+}
