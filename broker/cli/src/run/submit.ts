@@ -2,13 +2,14 @@
 
 import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
-import { freeChunks, jobsWithChunks, removeChunks } from '@reelhost/daemon/contracts/kept-chunks';
+import { freeChunks, jobsWithChunks } from '@reelhost/daemon/contracts/kept-chunks';
 import {
   type FoundFile,
   jobFile,
   LOCAL_RUN_TASK,
   type LocalPipes,
   type PresetOrder,
+  readLocalOrder,
   removeLocalOrder,
   writeLocalOrder,
 } from '@reelhost/daemon/contracts/local-run';
@@ -17,7 +18,6 @@ import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import { isInterruptedStep } from '@reelhost/protocol/internal';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
 import { codeOf, inspect, requireStateDir } from '../client/connect/connection.js';
-import { clearFleetOf } from '../client/jobs/cancelled-encode.js';
 import type { JobOptions } from '../client/jobs/job-options.js';
 import { enqueueJob } from '../client/jobs/unconfirmed-job.js';
 import type { StepSignals } from '../client/steps/step-signals.js';
@@ -60,8 +60,7 @@ export async function submit(
     terms,
   });
   if (token !== undefined) writeWhole(jobFile(requireStateDir(client), id, 'token'), token, { flush: true });
-  await freeChunksOfFailedDuplicates(client, { ...command, argv });
-  const replaceable = options.step === undefined ? [] : await endedWithChunks(client, { ...command, argv });
+  await freeChunksOfFailedDuplicates(client, { ...command, argv }, id);
   const args = { title: titleOf(argv) };
   const discardOrder = (): void => removeLocalOrder(requireStateDir(client), id);
   try {
@@ -69,7 +68,6 @@ export async function submit(
     const job = await enqueueJob(client, { ...options, id, task: LOCAL_RUN_TASK, args });
     signals?.follow(job);
     if (job.jobId !== id) discardOrder();
-    await removeReplacedChunks(client, replaceable);
     return job;
   } catch (error) {
     if (codeOf(error) === 'step_rejected') discardOrder();
@@ -82,47 +80,13 @@ export async function submit(
  * Marks the chunks of failed jobs with the same command as free, so that the new job can take them over. A failed job
  * cannot be relied on to mark them itself, because it may have crashed, or had a full disk.
  */
-async function freeChunksOfFailedDuplicates(client: BrokerClient, command: Command): Promise<void> {
-  for (const id of jobsWithChunks(requireStateDir(client), command)) {
-    if ((await endOf(client, id)) === 'failed') freeChunks(requireStateDir(client), id);
-  }
-}
-
-/**
- * Returns whether a job has failed, was cancelled, or neither. An interrupted step, such as one that the broker
- * cancelled because its parent's attempt ended, counts as failed.
- */
-async function endOf(client: BrokerClient, id: string): Promise<'failed' | 'cancelled' | undefined> {
-  const job = (await inspect(client, 'job', { id }).catch(() => undefined))?.data;
-  if (job?.state === 'discarded' || isInterruptedStep(job?.error)) return 'failed';
-  return job?.state === 'cancelled' ? 'cancelled' : undefined;
-}
-
-/**
- * Lists the failed and cancelled jobs that have chunks, as pairs of the job's id and whether a new job for `command`
- * will take over those chunks.
- */
-async function endedWithChunks(client: BrokerClient, command: Command): Promise<[string, boolean][]> {
-  const duplicates = jobsWithChunks(requireStateDir(client), command);
-  const ended: [string, boolean][] = [];
-  for (const id of jobsWithChunks(requireStateDir(client))) {
-    const end = await endOf(client, id);
-    if (end !== undefined) ended.push([id, end === 'failed' && duplicates.includes(id)]);
-  }
-  return ended;
-}
-
-/**
- * Removes the chunks and the gateway's files of those jobs in `ended` that the broker has removed, as it does when a
- * new step replaces them. No later retry or cancel can clean up after such a job. Chunks that the new job takes over
- * stay.
- */
-async function removeReplacedChunks(client: BrokerClient, ended: readonly [string, boolean][]): Promise<void> {
-  for (const [id, isTakenOver] of ended) {
-    const refusal = await client.status(id).then(() => undefined, codeOf);
-    if (refusal !== 'job_expired') continue;
-    if (!isTakenOver) await removeChunks(requireStateDir(client), id);
-    await clearFleetOf(client, requireStateDir(client), id);
+async function freeChunksOfFailedDuplicates(client: BrokerClient, command: Command, successor: string): Promise<void> {
+  const stateDir = requireStateDir(client);
+  for (const id of jobsWithChunks(stateDir, command)) {
+    const job = (await inspect(client, 'job', { id }).catch(() => undefined))?.data;
+    // An interrupted step counts as failed. So does a step that was replaced by one that has not taken the chunks.
+    if (job?.state === 'discarded' || isInterruptedStep(job?.error) || readLocalOrder(stateDir, id) === null)
+      freeChunks(stateDir, id, successor);
   }
 }
 

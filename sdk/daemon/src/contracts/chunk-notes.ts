@@ -19,6 +19,8 @@ export interface Note {
   readonly command: string;
   /** Whether the job has failed, so that the next job with the same command may take over the folder. */
   readonly isFree: boolean;
+  /** The id of the last job that was submitted to take over the folder. The folder lasts as long as that job too. */
+  readonly successor?: string;
 }
 
 export const NOTES = 'chunks';

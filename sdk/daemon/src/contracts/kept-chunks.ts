@@ -49,10 +49,10 @@ export function chunkFolderOf(
   return lstatSync(folder).isDirectory() ? folder : undefined;
 }
 
-/** Marks a failed job's chunks as free, so that the next job with the same command can take them over. */
-export function freeChunks(stateDir: string, jobId: string): void {
+/** Marks a failed job's chunks as free, so that `successor`, a new job with the same command, can take them over. */
+export function freeChunks(stateDir: string, jobId: string, successor: string): void {
   const note = readNote(stateDir, jobId);
-  if (note !== undefined) writeNote(stateDir, jobId, { ...note, isFree: true });
+  if (note !== undefined) writeNote(stateDir, jobId, { ...note, isFree: true, successor });
 }
 
 /**
@@ -71,10 +71,13 @@ export async function removeChunks(stateDir: string, jobId: string): Promise<boo
   return folder !== undefined;
 }
 
-/** Removes the chunks of jobs that can no longer be retried. It skips a disk that does not respond. */
+/** Removes the chunks of jobs whose order is gone, except for a successor. It skips a disk that does not respond. */
 export async function sweepChunks(stateDir: string): Promise<void> {
+  const isGone = (jobId: string | undefined): boolean => jobId === undefined || readLocalOrder(stateDir, jobId) === null;
+  const isUnused = (jobId: string): boolean => isGone(jobId) && isGone(readNote(stateDir, jobId)?.successor);
+  // Check again after waiting for the disk, because a successor may have been submitted meanwhile.
   for (const jobId of notedJobs(stateDir))
-    if (readLocalOrder(stateDir, jobId) === null && (await hasReachableChunks(stateDir, jobId)))
+    if (isUnused(jobId) && (await hasReachableChunks(stateDir, jobId)) && isUnused(jobId))
       await removeChunks(stateDir, jobId);
 }
 

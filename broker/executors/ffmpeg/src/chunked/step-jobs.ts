@@ -122,7 +122,12 @@ export class StepJobs {
   }
 
   async hasEnded(id: string): Promise<boolean> {
-    return (await (await this.#broker()).status(id)).completedAt !== null;
+    try {
+      return (await (await this.#broker()).status(id)).completedAt !== null;
+    } catch (error) {
+      if (error instanceof BrokerError && ['job_expired', 'not_found'].includes(error.code)) return true;
+      throw error;
+    }
   }
 
   /**
