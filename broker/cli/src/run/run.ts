@@ -7,33 +7,28 @@ import { existsSync, statSync } from 'node:fs';
 import { basename, isAbsolute } from 'node:path';
 import { hasReachableChunks } from '@reelhost/daemon/contracts/chunk-notes';
 import { removeChunks } from '@reelhost/daemon/contracts/kept-chunks';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run';
+import { LOCAL_RUN_TASK, removeLocalOrder } from '@reelhost/daemon/contracts/local-run';
 import { isRecording } from '@reelhost/daemon/contracts/recordings';
 import { bytesOf, MAX_FILE_NAME_BYTES } from '@reelhost/media/internal';
 import { shellWord } from '@reelhost/protocol/internal';
-import type { BrokerClient, JobHandle, JobOutcome, ProgressReport } from '@reelhost/sdk';
+import type { BrokerClient, JobOutcome } from '@reelhost/sdk';
 import { withJobHost } from '../client/caller/enclosing-job.js';
-import { interruptSignal } from '../client/caller/interrupt-signal.js';
 import { asCommandError } from '../client/connect/broker-access.js';
 import { requireCurrentRelease, requireStateDir } from '../client/connect/connection.js';
 import { keepHost, openHost, untilLost } from '../client/host/local-host.js';
 import { clearFleetOf } from '../client/jobs/cancelled-encode.js';
 import { type JobFlags, jobOptions } from '../client/jobs/job-options.js';
 import { INTERRUPTED } from '../client/progress/job-progress.js';
-import { awaitJobs } from '../client/progress/job-wait.js';
+import { awaitOwnJob, endWithFailure, enqueueOwnJob, type OwnJob } from '../client/steps/own-job.js';
 import {
   asStepError,
   deliverResult,
   openJobHost,
   reportIfUnstored,
   startAfresh,
-  stepFailure,
   stepOf,
   stepTerms,
-  stoppedStepCode,
-  warnIfStale,
 } from '../client/steps/step-request.js';
-import { StepSignals } from '../client/steps/step-signals.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { type PresetFlags, presetCommand, presetOrder } from '../config/presets.js';
 import { currentFolder, requireUtf8Arguments } from '../config/utf8-names.js';
@@ -50,7 +45,7 @@ import { ffmpegExitCode, hadLog, kindOf, printOutcome, resultOf } from './outcom
 import { openPipes, type Pipes, refuseLostStreams, savePipedLists } from './pipes.js';
 import { refusalOf } from './refusal.js';
 import { hasSource, isQuiet, streamsOf } from './streams.js';
-import { type Command, newJobId, submit } from './submit.js';
+import { type Command, newJobId, writeOrder } from './submit.js';
 
 /** The options of `run`. */
 export interface RunOptions extends PathOptions, PresetFlags, JobFlags, DistributionFlags {
@@ -60,12 +55,6 @@ export interface RunOptions extends PathOptions, PresetFlags, JobFlags, Distribu
   readonly replace?: boolean;
   readonly json?: boolean;
   readonly step?: string;
-}
-
-interface Ended {
-  readonly outcome: JobOutcome;
-  /** Whether this command was interrupted, as by Ctrl-C, and so has cancelled the job. */
-  readonly isCancelled: boolean;
 }
 
 /** @returns 0 when the output is there, ffmpeg's exit code when it failed, 1 for other failures, 130 after Ctrl-C */
@@ -142,7 +131,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
   const note = isSilent ? () => undefined : printNotice;
   let client = await (isNested ? openJobHost(options) : openHost(options, note));
   const releaseHost = isNested ? () => undefined : keepHost(client, options, note);
-  const signals = isNested ? new StepSignals(client) : undefined;
+  let job: OwnJob | undefined;
   let pipes: Pipes | undefined;
   let finishLog: (() => Promise<boolean>) | undefined;
   try {
@@ -150,24 +139,22 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     // The executor of an earlier release keeps ffmpeg's log apart from the job's output. A preset shows no log.
     if (options.wait && command.preset === undefined) requireCurrentRelease(client, "showing ffmpeg's log");
     const begun = options.after === undefined && !isNested ? await findDuplicateWithChunks(client, command) : undefined;
-    let id = begun ?? newJobId();
-    if (begun !== undefined) printNotice(`job ${id.slice(0, 8)} is already running this command; following it`);
+    const newId = newJobId();
+    if (begun !== undefined) printNotice(`job ${begun.slice(0, 8)} is already running this command; following it`);
     else if (!isNested) await warnOfDuplicate(client, command);
     const work = [command.argv, command.cwd, command.unchecked, command.preset, command.chunkSec];
     // Add `allowDamaged` to the step's hashed `work` only if it is set, so that a step without it still matches the
     // hash that an earlier release has stored.
     if (command.allowDamaged === true) work.push(true);
     const terms = { ...(await jobOptions(client, options)), ...(step && stepTerms(step, work)) };
-    const argv = await savePipedLists(command.argv, stateDir, id);
+    const argv = await savePipedLists(command.argv, stateDir, newId);
     pipes = await openPipes(argv, stateDir, runningHost(options).socket);
-    let job =
-      begun !== undefined
-        ? client.attach(id)
-        : await submit(client, { ...command, argv, pipes: pipes.order }, id, terms, signals);
-    const isReplayed = isNested && job.jobId !== id;
-    id = job.jobId;
-    if (isReplayed) await warnIfStale(client, id);
-    else if (isNested) await requireFfmpeg(options);
+    if (begun === undefined) {
+      const request = await writeOrder(client, { ...command, argv, pipes: pipes.order }, newId, terms);
+      job = await enqueueOwnJob(client, request, () => removeLocalOrder(stateDir, newId));
+    } else job = { handle: client.attach(begun) };
+    const id = job.handle.jobId;
+    if (isNested && !job.isRecorded) await requireFfmpeg(options);
     let confinement = await reportConfinement(client, command);
     releaseHost();
     if (options.detach === true) {
@@ -178,11 +165,18 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     const line = new ProgressLine(id.slice(0, 8), 'Ctrl-C cancels');
     finishLog = followLog(stateDir, id, line);
     const showsProgress = !isSilent && (step === undefined || process.stderr.isTTY);
-    let ended: Ended | undefined;
+    // Cancel a job with pipes even when the system is shutting down. The job cannot continue without this process,
+    // and ffmpeg would take the closed pipe for the normal end of its input.
+    const wait = { abortsAtShutdown: pipes.order !== undefined, during: pipes.holdEndAfter };
+    let outcome: JobOutcome | undefined;
+    let isCancelled = false;
     for (;;) {
-      if (signals) ended = { outcome: await job.outcome.finally(() => signals.release()), isCancelled: false };
-      else ended = await follow(client, job, pipes, showsProgress ? line : undefined);
-      if (ended !== undefined) break;
+      // A step cannot outlive its host, so it starts no other.
+      const host = isNested ? undefined : untilLost(client);
+      const ended = Promise.race([job.handle.outcome, host?.lost ?? job.handle.outcome]).finally(host?.end);
+      isCancelled = await awaitOwnJob(client, job, { ...wait, ended, line: showsProgress ? line : undefined });
+      outcome = await ended;
+      if (outcome !== undefined) break;
       line.clear();
       printNotice('lost the host; restarting it');
       await client.close();
@@ -190,10 +184,9 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
         printNotice(`the job was submitted and may still run; see: reelhost jobs ${id}`);
         throw error;
       });
-      job = client.attach(id);
+      job = { handle: client.attach(id) };
       confinement = await reportConfinement(client, command, confinement);
     }
-    const { outcome, isCancelled } = ended;
     // Remove the chunks here, because no executor cleans up after a job that was cancelled while it waited to restart.
     if (isCancelled && outcome.state === 'cancelled') {
       if (await hasReachableChunks(stateDir, id)) await removeChunks(stateDir, id);
@@ -209,7 +202,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     const kept = isUnfinished ? await awaitKeptRecording(stateDir, id) : undefined;
     const isLogShown = await finishLog();
     line.clear();
-    if (isReplayed && !isLogShown && hadLog(outcome, command))
+    if (isNested && job.isRecorded && !isLogShown && hadLog(outcome, command))
       printNotice(
         `reelhost: step "${step.name}" has succeeded, but its log is no longer kept; ${await startAfresh(client, step.parent)}`,
       );
@@ -225,17 +218,13 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     if (options.json === true && kept !== undefined) printNotice(`reelhost: ${kept}`);
     if (outcome.state === 'completed') return ExitCode.done;
     if (isCancelled) return INTERRUPTED;
-    if (step !== undefined) printNotice(stepFailure(step, outcome.error));
-    if (outcome.error.type.endsWith('_unavailable')) return ExitCode.unhealthy;
-    return (
-      (isReplayed && stoppedStepCode(outcome.error)) ||
-      (kind !== 'preset' && ffmpegExitCode(outcome)) ||
-      ExitCode.unexpected
-    );
+    const isHostFault = outcome.error.type.endsWith('_unavailable');
+    const ownCode = kind === 'preset' ? null : ffmpegExitCode(outcome);
+    return endWithFailure(step, job, outcome.error, isHostFault ? ExitCode.unhealthy : ownCode);
   } catch (error) {
-    await signals?.release();
+    await job?.signals?.release();
     await reportIfUnstored(client, step, error);
-    throw asCommandError(await asStepError(client, step, { ...command, task: LOCAL_RUN_TASK }, error));
+    throw asCommandError(await asStepError(client, step, { ...command, task: LOCAL_RUN_TASK, variables: [] }, error));
   } finally {
     releaseHost();
     pipes?.close();
@@ -293,29 +282,4 @@ export function withoutProgram(words: readonly string[], instead?: string): stri
 /** Whether a first word looks like a program, because it is neither an option nor the name of a media file. */
 function isProgram(word: string): boolean {
   return !/^[-{]/.test(word) && !/\.(?!(?:sh|bash|py|pl|rb|[cm]?js|php|exe|\d\d?)$)\w{1,8}$/.test(word);
-}
-
-/**
- * Shows the job's progress until it ends, and cancels the job on Ctrl-C.
- * @returns undefined if the connection to the host is lost first
- */
-async function follow(
-  client: BrokerClient,
-  job: JobHandle,
-  pipes: Pipes,
-  line?: ProgressLine,
-): Promise<Ended | undefined> {
-  const { lost, end } = untilLost(client);
-  const ended = Promise.race([job.outcome, lost]).finally(end);
-  // Cancel a job with pipes even when the system is shutting down. The job cannot continue without this process,
-  // and ffmpeg would take the closed pipe for the normal end of its input.
-  const interrupt = interruptSignal({ until: ended, abortsAtShutdown: pipes.order !== undefined });
-  line?.show(undefined, undefined);
-  const show = ({ stage, percent, detail, ...fields }: ProgressReport): void =>
-    line?.show(percent, detail, stage, fields);
-  await awaitJobs(client, { jobs: [job], ended, interrupt, cancels: true, line, show }).finally(
-    pipes.holdEndAfter(interrupt),
-  );
-  const outcome = await ended;
-  return outcome && { outcome, isCancelled: interrupt.aborted };
 }

@@ -1,6 +1,7 @@
-/** Submits a local user's ffmpeg command to the host, for `run` and `watch`. */
+/** Writes the order of a local user's ffmpeg command, for `run`, `rerun` and `watch`. */
 
 import { randomBytes } from 'node:crypto';
+import { rmSync } from 'node:fs';
 import { basename } from 'node:path';
 import { freeChunks, jobsWithChunks } from '@reelhost/daemon/contracts/kept-chunks';
 import {
@@ -8,23 +9,22 @@ import {
   jobFile,
   LOCAL_RUN_TASK,
   type LocalPipes,
+  type LocalRunOrder,
   type PresetOrder,
   readLocalOrder,
-  removeLocalOrder,
   writeLocalOrder,
 } from '@reelhost/daemon/contracts/local-run';
 import { passedVariables } from '@reelhost/daemon/contracts/run-variables';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import { isInterruptedStep } from '@reelhost/protocol/internal';
-import type { BrokerClient, JobHandle } from '@reelhost/sdk';
-import { codeOf, inspect, requireStateDir } from '../client/connect/connection.js';
+import type { BrokerClient, EnqueueRequest, JobHandle } from '@reelhost/sdk';
+import { inspect, requireStateDir } from '../client/connect/connection.js';
 import type { JobOptions } from '../client/jobs/job-options.js';
 import { enqueueJob } from '../client/jobs/unconfirmed-job.js';
-import type { StepSignals } from '../client/steps/step-signals.js';
 import type { Distribution } from './distribution.js';
 
 /** What to run, and where. */
-export interface Command extends Distribution {
+export interface Command extends Distribution, Partial<Pick<LocalRunOrder, 'umask' | 'gid' | 'variables'>> {
   /** The words after `ffmpeg`. */
   readonly argv: readonly string[];
   readonly cwd: string;
@@ -36,44 +36,35 @@ export interface Command extends Distribution {
   readonly ffmpeg?: string | undefined;
 }
 
-/**
- * Writes the order and enqueues the job. Submitting the same id twice makes only one job. For a step, the broker may
- * return the job of an earlier run of that step.
- * @throws CommandError, BrokerError
- */
+/** Submits a watched file. Submitting the same id twice makes only one job. @throws CommandError, BrokerError */
 export async function submit(
   client: BrokerClient,
-  { argv, unchecked = false, token, ...command }: Command,
+  command: Command,
   id: string,
   options: JobOptions,
-  signals?: StepSignals,
 ): Promise<JobHandle> {
+  const handle = await enqueueJob(client, await writeOrder(client, command, id, options));
+  // Take the token back if the job had already succeeded, because the broker removes one only at that moment.
+  if (handle.job?.state === 'completed') rmSync(jobFile(requireStateDir(client), id, 'token'), { force: true });
+  return handle;
+}
+
+/** Writes the order of the job `id`. @returns the request that enqueues the job */
+export async function writeOrder(
+  client: BrokerClient,
+  { token, ...command }: Command,
+  id: string,
+  options: JobOptions,
+): Promise<EnqueueRequest & { readonly id: string }> {
+  const stateDir = requireStateDir(client);
+  const { argv, unchecked = false } = command;
   const user = { umask: process.umask(), gid: process.getegid?.(), variables: passedVariables(unchecked) };
   const { priority, uses, exclusive, timeoutMs } = options;
   const terms = { priority, uses, exclusive, timeoutMs };
-  writeLocalOrder(requireStateDir(client), id, {
-    schema: 'reelhost.run/1',
-    argv,
-    unchecked,
-    ...command,
-    ...user,
-    terms,
-  });
-  if (token !== undefined) writeWhole(jobFile(requireStateDir(client), id, 'token'), token, { flush: true });
-  await freeChunksOfFailedDuplicates(client, { ...command, argv }, id);
-  const args = { title: titleOf(argv) };
-  const discardOrder = (): void => removeLocalOrder(requireStateDir(client), id);
-  try {
-    signals?.cover(id);
-    const job = await enqueueJob(client, { ...options, id, task: LOCAL_RUN_TASK, args });
-    signals?.follow(job);
-    if (job.jobId !== id) discardOrder();
-    return job;
-  } catch (error) {
-    if (codeOf(error) === 'step_rejected') discardOrder();
-    await signals?.release(error);
-    throw error;
-  }
+  writeLocalOrder(stateDir, id, { schema: 'reelhost.run/1', ...user, ...command, unchecked, terms });
+  if (token !== undefined) writeWhole(jobFile(stateDir, id, 'token'), token, { flush: true });
+  await freeChunksOfFailedDuplicates(client, command, id);
+  return { ...options, id, task: LOCAL_RUN_TASK, args: { title: titleOf(argv) } };
 }
 
 /**

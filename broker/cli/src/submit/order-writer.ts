@@ -19,9 +19,9 @@ import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
 import { diskSpaceSync, settleDisk } from '@reelhost/daemon/platform/disk-space';
 import { flushFile, flushFolder } from '@reelhost/daemon/platform/flush';
 import { withOrderMark } from '@reelhost/protocol/internal';
-import { type BrokerClient, BrokerError, type RawJson } from '@reelhost/sdk';
+import type { BrokerClient, RawJson } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connect/connection.js';
-import { UNKNOWN_OUTCOME_CODES } from '../client/jobs/unconfirmed-job.js';
+import { isRefusal } from '../client/jobs/unconfirmed-job.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatBytes } from '../terminal/amounts.js';
 import { MAX_STDIN_BYTES, stdinTooLarge } from './job-stdin.js';
@@ -133,7 +133,7 @@ class OrderWriter {
       return job;
     } catch (error) {
       // Keep the claim file if the job may exist. After this process has ended, the broker keeps or removes the order.
-      if (!isSent || (error instanceof BrokerError && !UNKNOWN_OUTCOME_CODES.test(error.code))) this.#drop(claim);
+      if (!isSent || isRefusal(error)) this.#drop(claim);
       throw error;
     }
   }

@@ -2,21 +2,10 @@
 import { createHash, type Hash, randomBytes } from 'node:crypto';
 import { constants } from 'node:os';
 import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
-import type { BrokerClient, EnqueueRequest, JobHandle, OutcomeError } from '@reelhost/sdk';
-import { interruptSignal } from '../client/caller/interrupt-signal.js';
-import { enqueueJob } from '../client/jobs/unconfirmed-job.js';
+import type { BrokerClient, EnqueueRequest, OutcomeError } from '@reelhost/sdk';
 import { INTERRUPTED } from '../client/progress/job-progress.js';
-import { awaitJobs } from '../client/progress/job-wait.js';
-import {
-  asStepError,
-  deliverResult,
-  type Step,
-  stepFailure,
-  stepTerms,
-  stoppedStepCode,
-  warnIfStale,
-} from '../client/steps/step-request.js';
-import { StepSignals } from '../client/steps/step-signals.js';
+import { awaitOwnJob, endWithFailure, enqueueOwnJob, type OwnJob } from '../client/steps/own-job.js';
+import { asStepError, deliverResult, type Step, stepTerms } from '../client/steps/step-request.js';
 import { executorWarnings } from '../client/steps/step-warnings.js';
 import { fieldsOf, numberOf, textOf } from '../core/json-fields.js';
 import { ExitCode } from '../exit-codes.js';
@@ -26,43 +15,25 @@ import { namesOf } from './job-variables.js';
 import { type Input, type Order, withOrder } from './order-writer.js';
 import { StepOutput } from './step-output.js';
 
-export interface EnqueuedStep {
-  readonly handle: JobHandle;
-  /** Whether the job was submitted by an earlier attempt of the parent. */
-  readonly isRecorded: boolean;
-  /**
-   * The handlers that cancel the step on a signal, until {@link awaitStep} has seen the step end. Undefined
-   * outside a job.
-   */
-  readonly signals: StepSignals | undefined;
-}
-
 /** @throws CommandError, BrokerError */
 export async function enqueueStep(
   client: BrokerClient,
   step: Step,
   request: EnqueueRequest & Pick<Input, 'args'>,
   order: Order | undefined,
-): Promise<EnqueuedStep> {
+): Promise<OwnJob> {
   const input = createHash('sha256');
   const hashed = order?.stdin === undefined ? order : { ...order, stdin: hashing(order.stdin, input) };
-  const signals = step.parent === undefined ? undefined : new StepSignals(client);
-  const enqueue = async (id = randomBytes(16).toString('hex'), discardOrder?: () => void): Promise<EnqueuedStep> => {
+  const enqueue = (id = randomBytes(16).toString('hex'), discardOrder?: () => void): Promise<OwnJob> => {
     const { argv, mergeOutput } = order?.command ?? {};
     const { named = {}, templates = {} } = order?.environment ?? {};
     const variables = Object.entries({ ...named, ...templates }).sort(([a], [b]) => (a < b ? -1 : 1));
     const work = [argv, mergeOutput, process.cwd(), variables, input.digest('hex')];
-    signals?.cover(id);
-    const handle = await enqueueJob(client, { ...request, ...stepTerms(step, work), id });
-    signals?.follow(handle);
-    const isRecorded = handle.jobId !== id;
-    if (isRecorded) discardOrder?.();
-    return { handle, isRecorded, signals };
+    return enqueueOwnJob(client, { ...request, ...stepTerms(step, work), id }, discardOrder);
   };
   try {
     return await withOrder(client, hashed, (submit) => submit(enqueue));
   } catch (error) {
-    await signals?.release(error);
     const given = { variables: order ? namesOf(order.environment) : [], hasStdin: order?.stdin !== undefined };
     const work = { ...order?.command, ...given, task: request.task, args: request.args.value(), cwd: process.cwd() };
     throw await asStepError(client, step, work, error);
@@ -84,25 +55,14 @@ async function* hashing(chunks: AsyncIterable<Buffer>, hash: Hash): AsyncGenerat
 export async function awaitStep(
   client: BrokerClient,
   step: Step,
-  { handle, isRecorded, signals }: EnqueuedStep,
+  job: OwnJob,
   { task, json }: { readonly task: string; readonly json: boolean },
 ): Promise<number> {
   const isCommand = isCommandTask(task);
-  if (isRecorded) await warnIfStale(client, handle.jobId);
+  const { handle, isRecorded = false } = job;
   const output = isCommand && !json ? new StepOutput(client, step, handle, isRecorded) : undefined;
   const ended = Promise.all([handle.outcome, output?.copy()]);
-  if (signals === undefined) {
-    const interrupt = interruptSignal({ until: ended });
-    await awaitJobs(client, {
-      jobs: [handle],
-      ended,
-      interrupt,
-      cancels: true,
-      line: undefined,
-      show: () => undefined,
-    });
-    if (interrupt.aborted) return INTERRUPTED;
-  } else await ended.finally(() => signals.release());
+  if (await awaitOwnJob(client, job, { ended })) return INTERRUPTED;
   const [outcome] = await ended;
   const end = endOf(handle.jobId, outcome);
   if (output === undefined) await deliverResult(client, step, handle.jobId, () => printResult(end, json));
@@ -110,8 +70,7 @@ export async function awaitStep(
     printNotice(warning);
   if (end.error === undefined) return ExitCode.done;
   output?.endLine();
-  printNotice(stepFailure(step, end.error));
-  return (isRecorded && stoppedStepCode(end.error)) || (isCommand && exitCodeOf(end.error)) || ExitCode.unexpected;
+  return endWithFailure(step, job, end.error, isCommand ? exitCodeOf(end.error) : null);
 }
 
 /** Returns a failed command's exit code as a shell reports it, so a signal gives 128 plus its number. */

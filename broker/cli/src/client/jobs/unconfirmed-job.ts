@@ -9,6 +9,11 @@ import { type BrokerClient, BrokerError, type EnqueueRequest, type JobHandle } f
 export const UNKNOWN_OUTCOME_CODES =
   /^(?:unknown_outcome|request_timeout|client_closed|connection_closed|protocol_violation)$/;
 
+/** Whether an error of `enqueue` shows that the broker has created no job. */
+export function isRefusal(error: unknown): boolean {
+  return error instanceof BrokerError && !UNKNOWN_OUTCOME_CODES.test(error.code);
+}
+
 /** The error for a submission without a reply. Its `code` is that of its cause. */
 export class UnconfirmedJob extends BrokerError {
   constructor(
