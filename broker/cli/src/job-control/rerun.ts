@@ -26,6 +26,7 @@ import { enqueueJob } from '../client/jobs/unconfirmed-job.js';
 import { stepRefusal } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode, usage } from '../exit-codes.js';
+import { type Command, newJobId, writeOrder } from '../run/submit.js';
 import { commandEnvironment, serveCommands, whyNoProgram } from '../submit/command-job.js';
 import { refuseDescriptors } from '../submit/descriptor-paths.js';
 import { requireDemands } from '../submit/job-demands.js';
@@ -39,10 +40,13 @@ import { followSubmitted } from '../wait/follow-output.js';
 import { OutcomeSpool } from '../wait/outcome-spool.js';
 import { dependenciesFirst } from './dependency-order.js';
 import { dependenciesOf } from './rerun-dependencies.js';
+import { repeatEncode } from './rerun-encode.js';
 import { type Repetition, repeatTask } from './rerun-task.js';
 
 const SESSION_VARIABLE =
   /^(?:_|OLDPWD|SHLVL|STY|WINDOW(?:ID)?|COLORTERM|TERM|TMUX)$|^(?:TERM|TMUX|SSH|XDG_SESSION|VTE|VSCODE)_/;
+
+const ENCODE: Repetition = { terms: { args: {} }, order: undefined, notes: [] };
 
 /** The flags that replace settings of the old job. */
 export interface RerunFlags {
@@ -64,6 +68,8 @@ interface Rerun {
   /** The request for the new job. Its `after` still names the old jobs. */
   readonly request: EnqueueRequest;
   readonly order: Order | undefined;
+  /** What an encode has in place of `order`. */
+  readonly encode?: Command | undefined;
   /** Notes for the user about what differs from the first run. */
   readonly notes: readonly string[];
 }
@@ -128,9 +134,10 @@ export async function rerun(words: readonly string[], options: RerunOptions): Pr
   });
 }
 
-function submit(client: BrokerClient, plan: Rerun, newJobs: ReadonlyMap<string, JobHandle>): Promise<JobHandle> {
+async function submit(client: BrokerClient, plan: Rerun, newJobs: ReadonlyMap<string, JobHandle>): Promise<JobHandle> {
   const after = plan.request.after?.map((id) => newJobs.get(id)?.jobId ?? id);
   const request = { ...plan.request, ...(after && { after }) };
+  if (plan.encode !== undefined) return enqueueJob(client, await writeOrder(client, plan.encode, newJobId(), request));
   return withOrder(client, plan.order, (send) => send((id) => enqueueJob(client, { ...request, ...(id && { id }) })));
 }
 
@@ -145,11 +152,15 @@ async function planRerun(
     requireFinished(job);
     const { data: view } = await inspect(client, 'job', { id: job.id });
     const isCommand = isCommandTask(job.task);
-    const facts = isCommand ? undefined : await lookUpTask(client, job.task);
+    const hasChanges = (flags.env ?? flags.stdin) !== undefined;
+    const encode = job.task === LOCAL_RUN_TASK ? repeatEncode(stateDir, job.id, hasChanges) : undefined;
+    const facts = isCommand || encode ? undefined : await lookUpTask(client, job.task);
     const { after, isComplete, notes: ofDependencies } = await dependenciesOf(client, job, view, together);
     const { terms, order, notes } = isCommand
       ? repeatCommand(stateDir, job.id, flags)
-      : await repeatTask(client, view, (flags.env ?? flags.stdin) !== undefined);
+      : encode
+        ? ENCODE
+        : await repeatTask(client, view, hasChanges);
     const request: EnqueueRequest = {
       ...terms,
       task: job.task,
@@ -171,7 +182,7 @@ async function planRerun(
     );
     if (isCommand) await serveCommands(client, {});
     const warnings = facts?.warning === undefined ? [] : [`warning: ${facts.warning}`];
-    return { request, order, notes: [...ofDependencies, ...notes, ...warnings] };
+    return { request, order, encode, notes: [...ofDependencies, ...notes, ...warnings] };
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
     throw new CommandError(error.code, `${shortId(job)} cannot run again: ${error.message}`, { cause: error });
@@ -182,8 +193,6 @@ function requireFinished(job: JobEntry): void {
   if (!isLocal(job)) throw usage('only the server or program that sent it can do that');
   const ofStep = stepRefusal(job, 'rerun');
   if (ofStep !== undefined) throw usage(ofStep);
-  if (job.task === LOCAL_RUN_TASK)
-    throw usage('it is an encode; use "reelhost retry" if it failed, or else "reelhost run"');
   if (job.endedAt === null) throw usage('it has not finished');
 }
 

@@ -19,7 +19,8 @@ export function retryAdvice(jobId: string, { task, error }: JobDetails, stateDir
   if (task === LOCAL_RUN_TASK && !canRetryEncode(stateDir, jobId)) return `${id} cannot be retried; submit it again`;
   if (error?.['type'] !== 'timeout') return `Run it again: reelhost retry ${id}`;
   // Advise a longer timeout, because `retry` keeps the old one, and the job would most likely time out again.
-  if (isCommandTask(task)) return `Give it more time: reelhost rerun ${id} --timeout DURATION`;
+  if (isCommandTask(task) || task === LOCAL_RUN_TASK)
+    return `Give it more time: reelhost rerun ${id} --timeout DURATION`;
   return `Submit it with a longer --timeout, or run it again with the same one: reelhost retry ${id}`;
 }
 
