@@ -73,7 +73,8 @@ export async function removeChunks(stateDir: string, jobId: string): Promise<boo
 
 /** Removes the chunks of jobs whose order is gone, except for a successor. It skips a disk that does not respond. */
 export async function sweepChunks(stateDir: string): Promise<void> {
-  const isGone = (jobId: string | undefined): boolean => jobId === undefined || readLocalOrder(stateDir, jobId) === null;
+  const isGone = (jobId: string | undefined): boolean =>
+    jobId === undefined || readLocalOrder(stateDir, jobId) === null;
   const isUnused = (jobId: string): boolean => isGone(jobId) && isGone(readNote(stateDir, jobId)?.successor);
   // Check again after waiting for the disk, because a successor may have been submitted meanwhile.
   for (const jobId of notedJobs(stateDir))

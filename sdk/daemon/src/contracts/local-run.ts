@@ -203,7 +203,9 @@ export function removeLocalOrder(stateDir: string, jobId: string): void {
 
 /** Returns the stored copies of the concat lists that the job's command has read from pipes. */
 export function pipedLists({ argv }: LocalRunOrder, stateDir: string, jobId: string): string[] {
-  return argv.flatMap((word, at) => (word.endsWith(`/${jobId}.${at}.list`) ? jobFile(stateDir, jobId, `${at}.list`) : []));
+  return argv.flatMap((word, at) =>
+    word.endsWith(`/${jobId}.${at}.list`) ? jobFile(stateDir, jobId, `${at}.list`) : [],
+  );
 }
 
 /** A complete output that is still under its hidden name `beside`, and is yet to be renamed to `to`. */

@@ -10,12 +10,7 @@
 import { createHash } from 'node:crypto';
 import { appendFileSync, existsSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import {
-  jobFile,
-  LOCAL_RUN_TASK,
-  type LocalRunOrder,
-  writeLocalOrder,
-} from '@reelhost/daemon/contracts/local-run';
+import { jobFile, LOCAL_RUN_TASK, type LocalRunOrder, writeLocalOrder } from '@reelhost/daemon/contracts/local-run';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { EARLIER_LINES, readOutput } from '@reelhost/daemon/output/reader';
 import { isInterruptedStep } from '@reelhost/protocol/internal';
