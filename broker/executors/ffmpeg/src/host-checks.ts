@@ -98,7 +98,7 @@ function sandboxCheck(report: SandboxReport, mode: string): CheckResult {
       `${install}; or set REELHOST_SANDBOX=auto`,
     );
   if (name === 'none')
-    return warn('sandbox', `none: ffmpeg would run unconfined, and not at all for a remote gateway${why}`, install);
+    return warn('sandbox', `none: ffmpeg would run unconfined, and not at all for a gateway${why}`, install);
   if (wrapperObstacle !== undefined) return warn('sandbox', `${name}, but ${wrapperObstacle}`, install);
   if (network === 'open') return warn('sandbox', `${name}, which leaves the network open${why}`, install);
   return pass('sandbox', `${name}, network closed${why}`);
