@@ -58,6 +58,8 @@ export class CurrentJobs {
     if (last.identity === next.identity) return { ...next, results: [...results], inherited };
     let { supersededUpTo = 0 } = last;
     let ofTask: Attempt = last;
+    // Check only the last version's jobs. That version was recorded only after this loop had seen the jobs of the one
+    // before it end, and its record carries their fingerprints and their latest creation time.
     for (const id of jobsOf(last)) {
       const job = await findJob(client, id);
       const kept = typeof job === 'string' ? undefined : job;

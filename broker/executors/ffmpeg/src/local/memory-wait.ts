@@ -4,6 +4,9 @@
  *
  * After the kill, the job's work folder is removed, and the job joins the queue in ops/memory-contention.ts. When there
  * is enough memory and the host may work, the job runs from its beginning, and then leaves the queue.
+ *
+ * On a small host, one job's bound equals that of all jobs. A job that can never fit may therefore wait for the others
+ * before it runs alone and fails.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { type ProgressReport, TaskError } from '@reelhost/sdk';

@@ -144,6 +144,8 @@ function runsOn(stateDir: string | undefined, jobId: string | undefined, gate: W
   try {
     const { jobs, updatedAt }: BridgeStatusFile = JSON.parse(readHostFile(stateDir, 'bridgeStatus'));
     const isStale = Date.now() - Date.parse(updatedAt) > BRIDGE_STALE_MS;
+    // Only the bridge's status ends a `[guest]` rule's suspension before the gateway's timeout. A bridge that cannot
+    // write that file would leave the op suspended until its job is lost, so the op runs. `pause --now` still suspends it.
     return jobs.some((job) => job.jobId === jobId && (job.runsOn === true || (isStale && !isPausedNow(gate))));
   } catch {
     // Allow the suspension if the bridge's status file cannot be read. The file may be missing when a local client has
