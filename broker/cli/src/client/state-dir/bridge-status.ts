@@ -13,6 +13,7 @@ import {
 import { isEarlierBoot } from '@reelhost/daemon/platform/boot';
 import { isProcessAlive } from '@reelhost/daemon/platform/processes';
 import { isFields, listOf, numberOf, textOf } from '../../core/json-fields.js';
+import { isOtherUsersHost } from './member-view.js';
 
 export const GATEWAY_PAUSE = "paused by the gateway's operator: it sends no jobs, and local jobs still run";
 
@@ -89,7 +90,8 @@ export async function readBridgeStatus(
     else unreadable = `${name}.status.json has an unexpected format`;
   } catch (error) {
     if (error instanceof SyntaxError) unreadable = `${name}.status.json is not JSON`;
-    else if ((error as NodeJS.ErrnoException).code !== 'ENOENT') unreadable = (error as Error).message;
+    else if ((error as NodeJS.ErrnoException).code !== 'ENOENT' && !isOtherUsersHost(stateDir))
+      unreadable = (error as Error).message;
   }
   const pid = numberOf(file.pid);
   const state = textOf(file.state);
