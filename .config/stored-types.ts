@@ -33,12 +33,13 @@ import type { TaskReply, TaskRequest } from '../broker/executors/command/src/fle
 import type { SourceFacts } from '../broker/executors/session-ops/src/cache/entry-trailer.js';
 import type { Hold, JobError, Schedule, Session, StepRecord, StoredExecution } from '../broker/src/core/index.js';
 import type { OpLists } from '../broker/src/core/model/peer.js';
-import type { ResidentRecord } from '../broker/src/core/model/resident.js';
+import type { Registration, ResidentRecord } from '../broker/src/core/model/resident.js';
 import type { JobRow, StoredSchedule, StoredTerms } from '../broker/src/journal/rows.js';
 import type { Marker } from '../broker/src/journal/use-mark.js';
 import type { Option } from '../sdk/chunked/src/command.js';
 import type { Line as ChunkRecord } from '../sdk/chunked/src/pipeline/work-folder.js';
 import type { Note as ChunkNote } from '../sdk/daemon/src/contracts/chunk-notes.js';
+import type { NamedPauseFile } from '../sdk/daemon/src/contracts/named-pauses.js';
 import type { WorkFolder } from '../sdk/daemon/src/contracts/work-folders.js';
 import type { EncodeRequest, EncodeResult } from '../sdk/engine/src/encode/request.js';
 import type { Note as StoredOutputsNote } from '../sdk/engine/src/encode/stored-outputs.js';
@@ -56,6 +57,7 @@ export interface StoredTypes {
   'broker/schedules/definition': StoredSchedule;
   'broker/meta/ops': OpLists;
   'broker/meta/resident': ResidentRecord;
+  'broker/meta/registration': Registration;
   'broker/use-mark': Marker;
   'broker/address': BrokerAddressFile;
 
@@ -98,6 +100,7 @@ export interface StoredTypes {
   'up/guest': GuestStatusFile;
   'up/announced': AnnouncedEnds;
   'up/counted': CountedEnds;
+  'cli/named-pause': NamedPauseFile;
   'cli/pairing': PairingRecord;
 
   'chunks/finished': ChunkRecord;

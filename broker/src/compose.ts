@@ -7,7 +7,9 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { LOGIN_SOCKET_VARIABLE } from '@reelhost/daemon/contracts/login-socket';
+import { readNamedPauses, removeEndedPauses } from '@reelhost/daemon/contracts/named-pauses';
 import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
 import { readGate, recordPauseEnd, watchGateFiles } from '@reelhost/daemon/contracts/work-gate';
 import type { LifeLock } from '@reelhost/daemon/fs/life-lock';
@@ -88,6 +90,7 @@ export async function serveLocked(
     endingMarkerOf: (jobId) => endingMarkerOf(outputDirOf(stateDirectory), jobId),
     hasEndingMarker: (jobId) => endingSince(outputDirOf(stateDirectory), jobId) !== undefined,
     isPaused: () => !readGate(stateDirectory).isOpen,
+    pauses: () => readNamedPauses(stateDirectory),
     reloadPolicy: () => {
       const next = readPolicyFile(options.policy, socketLocation.path);
       if (typeof next === 'string') return next;
@@ -240,8 +243,11 @@ export async function serveLocked(
       () => {
         const gate = readGate(stateDirectory);
         recordPauseEnd(stateDirectory);
-        if (gate.isOpen === engine.view.isPaused) take({ kind: 'gateChanged' });
-        return gate;
+        const named = readNamedPauses(stateDirectory);
+        removeEndedPauses(stateDirectory);
+        const { isPaused, pauses } = engine.view;
+        if (gate.isOpen === isPaused || !isDeepStrictEqual(named, pauses)) take({ kind: 'gateChanged' });
+        return { ...gate, named };
       },
     );
     log.info({
@@ -343,6 +349,7 @@ export function createEngine(
     | 'hostClockMs'
     | 'reloadPolicy'
     | 'isPaused'
+    | 'pauses'
     | 'takeClaim'
     | 'copyOrder'
     | 'hasEndingMarker'
@@ -352,6 +359,7 @@ export function createEngine(
     policy: {},
     reloadPolicy: () => ({}),
     isPaused: () => false,
+    pauses: () => [],
     takeClaim: () => false,
     copyOrder: () => undefined,
     hasEndingMarker: () => false,

@@ -291,6 +291,7 @@ export class CoreBench {
       hostClockMs: 0,
       umask: 0o022,
       isPaused: () => this.paused,
+      pauses: () => [],
       takeClaim: (id: string) => this.claims.delete(id),
       copyOrder: (orderId: string, jobId: string) => void this.copiedOrders.push([orderId, jobId]),
       endingMarkerOf: (id: string) => `/${id}/ending`,

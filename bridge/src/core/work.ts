@@ -37,6 +37,8 @@ export type RegisteredRuntime = {
   readonly name?: string | undefined;
   /** Set while the executor is on standby. */
   readonly standby?: string | undefined;
+  /** Set if the owner has paused the executor by name. It takes no new work, but finishes what the bridge holds. */
+  readonly paused?: boolean | undefined;
   readonly tasks: Readonly<
     Record<string, { readonly attributes?: Readonly<Record<string, unknown>>; readonly ops?: readonly string[] }>
   >;

@@ -7,7 +7,7 @@
 import type { Hold } from './model/hold.js';
 import type { Job, Secrets } from './model/job.js';
 import type { ConnectionId, OpLists } from './model/peer.js';
-import type { ResidentRecord } from './model/resident.js';
+import type { Registration, ResidentRecord } from './model/resident.js';
 import type { Schedule } from './model/schedule.js';
 import type { Session } from './model/session.js';
 import type { StepRecord } from './model/step-record.js';
@@ -88,6 +88,8 @@ export interface Records {
   readonly keptOps: Map<string, OpLists | null>;
   /** The records of resident executors, by name. Null deletes the record. */
   readonly residents: Map<string, ResidentRecord | null>;
+  /** What each other executor has registered last, by name. Null deletes the record. */
+  readonly registrations: Map<string, Registration | null>;
 }
 
 export function noRecords(): Records {
@@ -103,6 +105,7 @@ export function noRecords(): Records {
     taskNames: [],
     keptOps: new Map(),
     residents: new Map(),
+    registrations: new Map(),
   };
 }
 

@@ -3,6 +3,7 @@
 import { type Inspect, JOB_STATES, SESSION_STATES, wholeOfQueue } from '@reelhost/protocol';
 import type { StatsView } from '@reelhost/protocol/internal';
 import { heldWaiters } from './dispatch/held-waiters.js';
+import { pausesView } from './dispatch/named-pauses.js';
 import { stuckWork } from './dispatch/stuck-work.js';
 import { resourcesView, waitingView } from './dispatch/waiting.js';
 import { isHidden, mayAccess, withoutHiddenIds } from './jobs/access.js';
@@ -255,6 +256,7 @@ function statsText(core: Core): string {
     ...(waitingParts > 0 && { waiting_parts: waitingParts }),
     ...(needed > 0 && { needed_jobs: needed }),
     ...(neededByDrain > 0 && { needed_by_drain: neededByDrain }),
+    ...(core.pauses.length > 0 && { pauses: pausesView(core, heldWaiters(core).byPause) }),
     sessions_open: core.sessions.size,
     counters: core.counters,
     steps: { jobs: steps, counters: core.stepCounters },

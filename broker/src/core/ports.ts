@@ -3,11 +3,12 @@
  * directories, sockets, the files that `takeClaim` consumes, and stored orders.
  */
 
+import type { PauseTarget } from '@reelhost/daemon/contracts/pause-target';
 import type { HostPolicy, Inspect } from '@reelhost/protocol';
 import type { HostProcess } from './model/identity.js';
 import type { Job, JsonText } from './model/job.js';
 import type { OpLists } from './model/peer.js';
-import type { ResidentRecord } from './model/resident.js';
+import type { Registration, ResidentRecord } from './model/resident.js';
 import type { Session } from './model/session.js';
 import type { StepRecord } from './model/step-record.js';
 
@@ -44,6 +45,8 @@ export interface Archive {
   keptOps(): Map<string, OpLists>;
   /** The stored records of resident executors, by name. */
   residents(): Map<string, ResidentRecord>;
+  /** What each other executor has registered last, by name. */
+  registrations(): Map<string, Registration>;
 }
 
 /** The filters and the position of a page. The cursor is opaque. */
@@ -69,6 +72,8 @@ export interface World {
   readonly umask: number;
   /** Whether `reelhost pause` or a `[guest]` rule has paused the host. */
   isPaused(): boolean;
+  /** The tasks, executors and queues that the owner has paused by name. */
+  pauses(): readonly PauseTarget[];
   /** The host's policy file as it was read when the broker started. */
   readonly policy: HostPolicy;
   /** Reads the policy again and opens its sockets. Returns an error message if the policy is invalid. */

@@ -3,6 +3,7 @@
  * timers. This file makes no decisions.
  */
 
+import type { PauseTarget } from '@reelhost/daemon/contracts/pause-target';
 import { type ErrorCode, encodeError, quote, type Request } from '@reelhost/protocol';
 import { type Effect, noRecords } from './effects.js';
 import type { Execution } from './model/execution.js';
@@ -13,7 +14,7 @@ import { Outages } from './model/outages.js';
 import type { ConnectionId, EndTally, OpLists, Peer, Servers, Standby } from './model/peer.js';
 import { ReadyLanes } from './model/ready-lanes.js';
 import { RecentJobs } from './model/recent-jobs.js';
-import type { Resident } from './model/resident.js';
+import type { Registration, Resident } from './model/resident.js';
 import type { Schedule } from './model/schedule.js';
 import type { Session } from './model/session.js';
 import type { StepOwner } from './model/step-record.js';
@@ -92,6 +93,10 @@ export class Core {
   policy: Policy;
   /** Whether `reelhost pause` or a `[guest]` rule has paused the host. */
   isPaused: boolean;
+  /** The tasks, executors and queues that the owner has paused by name. */
+  pauses: readonly PauseTarget[];
+  /** What each executor has registered last, as stored in the journal, by name. See sharing/paused-executors.ts. */
+  readonly registrations: Map<string, Registration>;
   /** How many jobs a named executor had when its connection ended. Kept until `executor_exited` arrives. */
   readonly jobsAtExit = new Map<string, number>();
   /**
@@ -173,6 +178,9 @@ export class Core {
     this.startAt(now);
     this.policy = new Policy(world.policy);
     this.isPaused = world.isPaused();
+    this.pauses = world.pauses();
+    this.registrations = archive.registrations();
+    this.dispatchWanted = this.pauses.length > 0;
   }
 
   /** Sets the broker's start time. From then on, the previous broker's peers have `resume_window_ms` to reconnect. */

@@ -90,6 +90,7 @@ export type PeerView = Pick<
 export interface View {
   readonly peers: ReadonlyMap<ConnectionId, PeerView>;
   readonly isPaused: boolean;
+  readonly pauses: Core['pauses'];
   /** The unfinished jobs. */
   readonly jobs: { has(id: string): boolean };
   /** The finished jobs whose outcome still has to be sent to some connection. */

@@ -61,6 +61,8 @@ const WAL_LIMIT_BYTES = 16_777_216;
 const OPS_KEY = 'ops:';
 /** The prefix of the keys in `meta` that record a resident executor's hold and tasks. */
 const RESIDENT_KEY = 'resident:';
+/** The prefix of the `meta` keys that hold what each other executor has registered last. */
+const REGISTRATION_KEY = 'registration:';
 /** The prefix of the keys in `meta` that record a task's name. */
 const TASK_KEY = 'task:';
 
@@ -152,6 +154,7 @@ export class Journal implements Archive {
       for (const task of records.taskNames) this.#sql(`INSERT OR IGNORE INTO meta VALUES (?, '')`).run(TASK_KEY + task);
       for (const [name, lists] of records.keptOps) this.#writeMeta(OPS_KEY + name, lists);
       for (const [name, record] of records.residents) this.#writeMeta(RESIDENT_KEY + name, record);
+      for (const [name, record] of records.registrations) this.#writeMeta(REGISTRATION_KEY + name, record);
       this.#frontier.advance();
       this.#sql('COMMIT').run();
     } catch (error) {
@@ -364,6 +367,10 @@ export class Journal implements Archive {
 
   residents(): ReturnType<Archive['residents']> {
     return this.#readMeta(RESIDENT_KEY);
+  }
+
+  registrations(): ReturnType<Archive['registrations']> {
+    return this.#readMeta(REGISTRATION_KEY);
   }
 
   #readMeta<Value>(prefix: string): Map<string, Value> {

@@ -137,6 +137,8 @@ export interface RuntimeView {
   readonly silent_ms: number | null;
   /** Set while the executor is on standby. Its tasks stay registered, and the next job starts it. */
   readonly standby?: 'stopping' | 'stopped' | 'starting';
+  /** Set if the owner has paused the executor, or all its tasks, by name. */
+  readonly paused?: true;
   readonly tasks: Readonly<Record<string, RuntimeTaskView>>;
 }
 

@@ -113,6 +113,8 @@ export interface HostPolicy {
   readonly resources?: ResourceCounts | undefined;
   /** Further resources, whose units have names. A job learns which of them it holds. */
   readonly units?: ResourceUnits | undefined;
+  /** How many jobs of a queue may run at once, by its name. An entry overrides the broker's `--queue`. */
+  readonly queues?: Readonly<Record<string, number>> | undefined;
   /** The rules by task key. `retries` is the default for jobs that specify none. */
   readonly tasks?: Readonly<Record<string, TaskPolicy & { readonly retries?: number | undefined }>> | undefined;
   readonly executors?: Readonly<Record<string, ExecutorPolicy>> | undefined;
@@ -223,9 +225,11 @@ const KEYS = {
 /** Checks a parsed policy file. Returns an error message if it is invalid. */
 export function readPolicy(value: unknown): HostPolicy | string {
   if (!isTable(value)) return 'the policy must be an object';
-  const { resources: given = {}, units = {}, tasks = {}, executors = {}, ...rest } = value;
+  const { resources: given = {}, units = {}, queues = {}, tasks = {}, executors = {}, ...rest } = value;
   const resources = readCapacity(given, units);
   if (typeof resources === 'string') return resources;
+  if (!isTable(queues) || !Object.values(queues).every((limit) => isCount(limit, Number.MAX_SAFE_INTEGER)))
+    return 'queues must be an object of whole numbers above 0';
   for (const [kind, table] of [
     ['tasks', tasks],
     ['executors', executors],

@@ -191,6 +191,18 @@ const stats = object(
      * waits for. Absent if there are none.
      */
     needed_by_drain: number,
+    /** The pauses of tasks, executors and queues. Absent if there are none. */
+    pauses: list(
+      object({
+        /** `task`, `executor` or `queue`. */
+        kind: text,
+        name: text,
+        /** The ids of its jobs that have begun and are finishing. */
+        running: list(text),
+        /** The ids of the running jobs that wait for a step or a job which this pause holds back. */
+        scripts: list(text),
+      }),
+    ),
     /** The same counts as in `journal.jobs` and `counters`, but for steps only. Those totals include the steps. */
     steps: object({ jobs: record(number), counters: record(number) }),
     /** Work that should have stopped, and is overdue or blocks other jobs. Absent if there is none. */
@@ -233,6 +245,7 @@ const runtime = object(
     silent_ms: maybeNumber,
     tasks_omitted: number,
     standby: text,
+    paused: flag,
     foreign: flag,
     jobs: list(
       object(

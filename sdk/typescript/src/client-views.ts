@@ -54,6 +54,8 @@ export interface RuntimeInfo {
   readonly extension: boolean;
   /** Set while the executor is on standby. Its tasks stay registered, and the next job starts it. */
   readonly standby?: 'stopping' | 'stopped' | 'starting';
+  /** Set if the owner has paused the executor, or all its tasks, by name. */
+  readonly paused?: true;
   readonly tasks: Readonly<Record<string, RegisteredTask>>;
 }
 
@@ -202,6 +204,7 @@ export function readRuntimes(envelope: Envelope): RuntimeInfo[] {
     inFlight: runtime.in_flight,
     extension: runtime.extension,
     ...(runtime.standby !== undefined && { standby: runtime.standby }),
+    ...(runtime.paused === true && { paused: true }),
     tasks: runtime.tasks as unknown as RuntimeInfo['tasks'],
   }));
 }

@@ -1,6 +1,7 @@
 /** Declares the flags that select jobs. client/jobs/job-filter.ts implements them. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { JobState } from '../client/jobs/history.js';
+import { queueNameProblem } from '../core/queue-name.js';
 import { parsePast } from '../terminal/flag-values.js';
 import { plain } from '../terminal/terminal.js';
 
@@ -22,6 +23,7 @@ export function withFilterFlags(command: Command, all: string, states = STATES):
   command
     .option('--all', all)
     .option('--task <name>', 'only jobs of this task; may be repeated', addTask)
+    .option('--queue <name>', 'only jobs of this queue; may be repeated', addQueue)
     .option('--find <text>', 'only jobs whose name contains this text, in any case', parseFind)
     .option('--state <list>', `only these states: ${states.join(',')}`, addStates);
   for (const state of STATES)
@@ -33,6 +35,16 @@ function addTask(name: string, before: readonly string[] = []): string[] {
   if (name === '' || Buffer.byteLength(name) > MAX_TASK_BYTES)
     throw new InvalidArgumentError('Give the name of a task.');
   return [...before, name];
+}
+
+export function parseQueue(name: string): string {
+  const problem = queueNameProblem(name);
+  if (problem !== undefined) throw new InvalidArgumentError(`The name of a queue ${problem}.`);
+  return name;
+}
+
+function addQueue(name: string, before: readonly string[] = []): string[] {
+  return [...before, parseQueue(name)];
 }
 
 /**

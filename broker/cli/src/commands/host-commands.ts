@@ -1,7 +1,10 @@
 /** Declares the commands that start, monitor, pause and stop a host. */
-import { Option } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
+import type { QueueFlag } from '../host/named-pause.js';
+import type { PauseOptions } from '../host/pause.js';
 import { parseCount, parseDurationMs, parsePast } from '../terminal/flag-values.js';
 import type { CommandMaker, PathFlags } from './command-maker.js';
+import { parseQueue } from './filter-flags.js';
 import { declareStatus } from './query-commands.js';
 
 interface LogsFlags {
@@ -120,25 +123,29 @@ export function declareHostCommands(maker: CommandMaker): void {
   maker
     .hostCommand(
       'pause',
-      'Take no new work, until resumed. Survives a restart.',
-      '  $ reelhost pause --note "rendering my own video" --for 2h',
+      'Take no new work, or none of one task, executor or queue, until resumed. Survives a restart.',
+      '  $ reelhost pause --note "rendering my own video" --for 2h\n  $ reelhost pause task:stt --wait\n  $ reelhost pause --queue cnn',
     )
+    .argument('[name]', 'a [[task]] or an [[executor]], as for restart (default: the whole host)')
+    .option('--queue <name>', 'pause only this queue', parseOneQueue)
     .option('--now', 'also suspend running jobs, or hand them back to a gateway')
     .option('--note <text>', "the reason, shown in status and to a reelhost gateway's operator")
     .option('--for <duration>', 'resume automatically after this time (90s, 5m, 1h, 2d)', parseDurationMs)
     .option('--wait', 'wait until no job is running; fail if the pause ends first')
     .option('--json', 'print JSON')
-    .action(
-      async (options: PathFlags & { now?: boolean; note?: string; for?: number; wait?: boolean; json?: boolean }) => {
-        maker.end(await (await import('../host/pause.js')).pause(options));
-      },
-    );
+    .action(async (name: string | undefined, options: PauseOptions & QueueFlag) => {
+      if ((name ?? options.queue) === undefined) maker.end(await (await import('../host/pause.js')).pause(options));
+      else maker.end(await (await import('../host/named-pause.js')).pauseNamed(name, options));
+    });
 
   maker
     .hostCommand('resume', 'Take work again, and continue suspended jobs.')
+    .argument('[name]', "a paused task or executor (default: only the host's pause ends)")
+    .option('--queue <name>', 'resume only this queue', parseOneQueue)
     .option('--json', 'print JSON')
-    .action(async (options: PathFlags & { json?: boolean }) => {
-      maker.end(await (await import('../host/pause.js')).resume(options));
+    .action(async (name: string | undefined, options: PathFlags & QueueFlag & { json?: boolean }) => {
+      if ((name ?? options.queue) === undefined) maker.end(await (await import('../host/pause.js')).resume(options));
+      else maker.end(await (await import('../host/named-pause.js')).resumeNamed(name, options));
     });
 
   maker
@@ -150,4 +157,9 @@ export function declareHostCommands(maker: CommandMaker): void {
     .action(async (options: PathFlags & { json?: boolean }) => {
       maker.end((await import('../host/cache-command.js')).clearCache(options));
     });
+}
+
+function parseOneQueue(name: string, before: string | undefined): string {
+  if (before !== undefined) throw new InvalidArgumentError('Give --queue only once.');
+  return parseQueue(name);
 }

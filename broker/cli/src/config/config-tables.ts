@@ -7,6 +7,7 @@ import { BencherTable } from './bencher-table.js';
 import { checkOffers } from './fleet-keys.js';
 import { checkModel, ModelTable } from './model-table.js';
 import { NotifyTable } from './notify-table.js';
+import { Queues } from './queue-table.js';
 import { Resources } from './resource-table.js';
 import { Commands, checkReferences, Executor, Task, Watch } from './work-tables.js';
 
@@ -103,6 +104,7 @@ export const Config = z
     model: ModelTable.optional(),
     executor: z.array(Executor).default([]),
     resources: Resources.default({}),
+    queues: Queues.default({}),
     task: z.array(Task).default([]),
     commands: Commands.prefault({}),
     watch: z.array(Watch).default([]),
@@ -110,6 +112,11 @@ export const Config = z
     guest: Guest.prefault({}),
     cache: Cache.optional(),
     notify: NotifyTable.optional(),
+  })
+  .refine(({ broker, queues }) => broker.enabled || Object.keys(queues).length === 0, {
+    path: ['broker', 'enabled'],
+    error: 'must be true for [queues]: the broker enforces it',
+    when: ({ issues }) => issues.length === 0,
   })
   .superRefine(checkModel, { when: ({ issues }) => issues.length === 0 })
   .superRefine(checkOffers, { when: ({ issues }) => issues.length === 0 })

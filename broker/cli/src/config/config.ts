@@ -183,7 +183,11 @@ function describe(issue: z.core.$ZodIssue): string {
       })
       .join('\n  ');
   }
-  if (issue.code === 'invalid_type' && issue.path.length === 1 && (keysOf(path).length > 0 || path === 'resources')) {
+  if (
+    issue.code === 'invalid_type' &&
+    issue.path.length === 1 &&
+    (keysOf(path).length > 0 || ['resources', 'queues'].includes(path))
+  ) {
     return `${path}: must be written as ${issue.expected === 'array' ? `[[${path}]]` : `[${path}]`}`;
   }
   const [cause = issue] = issue.code === 'invalid_key' ? issue.issues : [];

@@ -1,10 +1,12 @@
 /** Implements `reelhost pause` and `resume`. */
 import { readHostFile } from '@reelhost/daemon/contracts/host-files';
+import { type NamedPause, readNamedPauses } from '@reelhost/daemon/contracts/named-pauses';
 import { isPausedNow, readGate, readGuest, type WorkGate } from '@reelhost/daemon/contracts/work-gate';
 import type { HostPolicy } from '@reelhost/protocol';
 import { describePauseLimits, limitedBy } from '../client/jobs/interruption-effects.js';
 import { shortId } from '../client/jobs/job-ids.js';
 import { GATEWAY_PAUSE, readBridgeStatus, readRemoteJobs } from '../client/state-dir/bridge-status.js';
+import { describePause } from '../client/state-dir/named-pauses.js';
 import { isUpAlive, isUpStopping, readUpStatus } from '../client/state-dir/status-file.js';
 import { describeGate, LEAVE_NOTE, type PauseChange } from '../client/state-dir/work-gate.js';
 import type { PathOptions, RunningHost } from '../config/paths.js';
@@ -62,6 +64,8 @@ interface Answer extends Partial<PauseEffect> {
   readonly now?: true;
   /** After `resume`, what still keeps new work from starting: `guest`, `operator` or `stopping`. */
   readonly closedBy?: string[];
+  /** After `resume`, the pauses of tasks, executors and queues, which stay in force. Absent if there are none. */
+  readonly pauses?: readonly NamedPause[];
 }
 
 /** Pauses the host, and prints what still runs. */
@@ -138,8 +142,11 @@ export async function resume(options: PathOptions & { json?: boolean }): Promise
     others.set('guest', `its [guest] rules still hold work: ${describeGate(gate)}`);
   if (pausedByGateway) others.set('operator', `it is ${GATEWAY_PAUSE}`);
   if (isStopping(host)) others.set('stopping', 'the host is stopping');
-  const text = others.size === 0 ? 'resumed' : `resumed, but ${[...others.values()].join('\nand ')}`;
-  return answer(options, { paused: false, heard, until: null, closedBy: [...others.keys()] }, text);
+  const pauses = readNamedPauses(host.stateDir);
+  const lines = [...others.values(), ...pauses.map(describePause)];
+  const text = lines.length === 0 ? 'resumed' : `resumed, but ${lines.join('\nand ')}`;
+  const rest = { closedBy: [...others.keys()], ...(pauses.length > 0 && { pauses }) };
+  return answer(options, { paused: false, heard, until: null, ...rest }, text);
 }
 
 /**

@@ -2,6 +2,8 @@
 
 import { setTimeout as wait } from 'node:timers/promises';
 import type { BridgeJob } from '@reelhost/daemon/contracts/host-files';
+import { readNamedPauses } from '@reelhost/daemon/contracts/named-pauses';
+import { pausesExecutor } from '@reelhost/daemon/contracts/pause-target';
 import { readGate } from '@reelhost/daemon/contracts/work-gate';
 import { type RuntimeView, shellWord } from '@reelhost/protocol/internal';
 import { inspect } from '../client/connect/connection.js';
@@ -40,6 +42,8 @@ interface Unsettled {
   /** `draining`: it finishes its jobs first. `loading`: it has started, and has not connected yet. */
   readonly state: 'draining' | 'stopping' | 'loading' | 'failed';
   readonly message: string;
+  /** It drains, and all its jobs wait for the end of a named pause. `--wait` does not wait for it. */
+  readonly awaitsResume?: true;
 }
 
 /** Applies the configuration file as it is now. */
@@ -70,7 +74,10 @@ async function change(request: UpRequest, options: ChangeOptions): Promise<numbe
   const announced = new Set<string>();
   let left = await unsettled(names, stateDir, socket);
   for (const until = Date.now() + SETTLE_WITHIN_MS; ; left = await unsettled(names, stateDir, socket)) {
-    const awaited = left.filter(({ state }) => state !== 'failed' && (options.wait === true || state !== 'draining'));
+    const awaited = left.filter(
+      ({ state, awaitsResume }) =>
+        !awaitsResume && state !== 'failed' && (options.wait === true || state !== 'draining'),
+    );
     if (awaited.length === 0 || (options.wait !== true && Date.now() > until)) break;
     for (const { name, state, message } of awaited) {
       if (state === 'draining' && !announced.has(name)) printNotice(`${name}: ${message}`);
@@ -135,15 +142,21 @@ async function unsettled(names: readonly string[], stateDir: string, socket: str
   // Take connections and faults from the same reply, so that a missing reply is not read as "ready without a fault".
   const runtimes = answer?.data.filter((runtime) => !isRegistering(runtime)) ?? [];
   const connected = runtimes.map(readExecutor);
+  const pauses = readNamedPauses(stateDir);
   return up.parts
     .filter(({ name }) => names.includes(name))
-    .flatMap((part) => {
+    .flatMap((part): Unsettled | [] => {
       const own = runtimes.filter(({ name, runtime_id }) => (name || runtime_id) === part.executor);
       const isReady = part.executor === undefined ? answer !== null : isConnected(part, { connected });
       // Count a resident executor that waits for its first start as pending, unless a pause or a `[guest]` rule keeps
       // it from starting.
-      const isQueued = awaitsFirstStart(part, { connected }) && readGate(stateDir).isOpen;
-      return stateOf(part, isReady, faultOf(own), isQueued) ?? [];
+      const isPaused = pauses.some((pause) => pausesExecutor(pause, part.executor));
+      const isQueued = awaitsFirstStart(part, { connected }) && readGate(stateDir).isOpen && !isPaused;
+      const found = stateOf(part, isReady, faultOf(own), isQueued);
+      const jobs = own.flatMap((runtime) => runtime.jobs ?? []);
+      const isHeld = pauses.length > 0 && jobs.length > 0 && jobs.every((job) => job.awaits_resume);
+      if (found?.state !== 'draining' || !isHeld) return found ?? [];
+      return { ...found, message: `${found.message}, once a pause has ended`, awaitsResume: true };
     });
 }
 

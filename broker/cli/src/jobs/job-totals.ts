@@ -10,9 +10,8 @@ import {
   newestUntitledJobs,
   wholeOf,
 } from '../client/jobs/history.js';
-import { type JobFilter, LISTS } from '../client/jobs/job-filter.js';
+import { entryTest, type JobFilter, LISTS } from '../client/jobs/job-filter.js';
 import type { IdFormat } from '../client/jobs/job-ids.js';
-import { nameSearch } from '../client/jobs/name-search.js';
 import { taskKeys } from '../client/jobs/task-names.js';
 import { count } from '../terminal/amounts.js';
 import { withShortIds } from '../terminal/wait-reasons.js';
@@ -20,7 +19,7 @@ import { withoutHost } from './job-text.js';
 
 /**
  * Reading one of the broker's lists stops after about this many matching jobs, to keep the command fast. Jobs that do
- * not match `--find` do not count, so a search may read the whole history.
+ * not match `--find` or `--queue` do not count, so a search may read the whole history.
  */
 const MAX_READ = 2_000;
 
@@ -37,7 +36,7 @@ export interface Totals {
 export async function readTotals(client: Broker, filter: JobFilter, hostRuns: boolean): Promise<Totals> {
   const { states, find, since = 0 } = filter;
   const tasks = filter.tasks && (await taskKeys(client, filter.tasks, hostRuns));
-  const hasName = nameSearch(client, find);
+  const isWanted = entryTest(client, filter);
   const readPages = find === undefined ? newestUntitledJobs : newestJobs;
   const views = new Map<string, JobView>();
   const cutStates: JobState[] = [];
@@ -45,7 +44,7 @@ export async function readTotals(client: Broker, filter: JobFilter, hostRuns: bo
     for (const state of lists) {
       let read = 0;
       for await (const page of readPages(client, () => MAX_READ, { state, tasks, topLevel: true })) {
-        const named = page.filter((job) => hasName(entryOf([job])));
+        const named = page.filter((job) => isWanted(entryOf([job])));
         if (read >= MAX_READ && named.length > 0) {
           cutStates.push(shown as JobState);
           break;

@@ -75,7 +75,8 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   if (first === undefined) {
     const when = since === undefined ? '' : ` since ${formatMoment(since)}`;
     const states = filter.states?.join();
-    const hasOthers = (filter.tasks ?? filter.find) !== undefined || (states !== undefined && states !== 'failed');
+    const hasOthers =
+      (filter.tasks ?? filter.queues ?? filter.find) !== undefined || (states !== undefined && states !== 'failed');
     print(hasOthers ? 'no job matches' : `no ${states === undefined ? '' : 'failed '}jobs in the history${when}`);
     return ExitCode.done;
   }

@@ -5,6 +5,8 @@
 
 import type { GuestStatusFile } from '@reelhost/daemon/contracts/host-files';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run-task';
+import { type NamedPause, readNamedPauses } from '@reelhost/daemon/contracts/named-pauses';
+import { labelOf, pausesExecutor } from '@reelhost/daemon/contracts/pause-target';
 import { readGate, readGuest, type WorkGate } from '@reelhost/daemon/contracts/work-gate';
 import { INSTALL_HINT } from '@reelhost/daemon/install-hint';
 import { isProcessAlive } from '@reelhost/daemon/platform/processes';
@@ -46,6 +48,8 @@ export interface HostStatus extends Sharing {
   readonly stateDir: string;
   /** Whether the host may work now, and why not. */
   readonly work: WorkGate;
+  /** The tasks, executors and queues that are paused by name. */
+  readonly pauses: readonly NamedPause[];
   /** The tasks with `offer`. */
   readonly offers: readonly OfferStatus[];
   /** The rules of `[guest]`; null without any. */
@@ -86,8 +90,9 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
   ]);
   const up = readUp(stateDir);
   const work = readGate(stateDir);
+  const pauses = readNamedPauses(stateDir);
   const found = [
-    ...brokerTroubles(broker, up, work),
+    ...brokerTroubles(broker, up, work, pauses),
     ...bridgeTroubles('bridge', bridge, up),
     ...bridgeTroubles('bencher', bencher, up),
     ...(up?.alive === true ? upTroubles(up, broker) : []),
@@ -108,7 +113,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     ...unlessInJob(up?.alive === true ? await ignoredTableWarnings(up, stateDir) : []),
     ...unlessInJob(lostJournalWarnings(broker, stateDir)),
     ...journalWarnings(broker),
-    ...unservedWarnings(broker, up),
+    ...unservedWarnings(broker, up, pauses),
     ...sandboxWarnings(broker),
     ...modelWarnings(bridge),
     ...offerWarnings(offers, expectedExecutors(up, broker)),
@@ -125,6 +130,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     socket: publicSocket,
     stateDir,
     work,
+    pauses,
     guest,
     sourceCache,
     offers,
@@ -150,7 +156,7 @@ function adviceFor(part: string, up: Up, otherwise: string): string | null {
   return phase === 'failed' || up?.stopping === true ? null : 'wait a moment: reelhost up starts it again';
 }
 
-function brokerTroubles(broker: BrokerStatus, up: Up, work: WorkGate): Trouble[] {
+function brokerTroubles(broker: BrokerStatus, up: Up, work: WorkGate, pauses: readonly NamedPause[]): Trouble[] {
   if (broker.code !== null) {
     const fix = {
       broker_not_running: 'reelhost run and submit start a host on demand; with a configuration: reelhost up',
@@ -175,8 +181,10 @@ function brokerTroubles(broker: BrokerStatus, up: Up, work: WorkGate): Trouble[]
         : 'end the process that reads or replaced broker.sqlite; see the log of the broker';
     troubles.push({ code: 'journal_degraded', message, fix });
   }
-  // Do not report `no_executor` while a resident executor waits for a pause to end, because none starts during a pause.
-  const isPostponed = !work.isOpen && expectedExecutors(up, broker).some(({ phase }) => phase === 'standby');
+  // Do not report `no_executor` while an executor waits for a pause to end before its first start.
+  const isPostponed =
+    (!work.isOpen && expectedExecutors(up, broker).some(({ phase }) => phase === 'standby')) ||
+    up?.parts.some(({ executor }) => pauses.some((pause) => pausesExecutor(pause, executor)));
   if (broker.executors.length === 0 && broker.faults.length === 0 && !isPostponed) {
     const isKept = up?.alive === true && up.parts.some(({ name }) => /^(?:executor|task) /.test(name));
     const start =
@@ -227,7 +235,7 @@ function sandboxWarnings({ executors }: BrokerStatus): Trouble[] {
 }
 
 /** Warns of jobs that will wait for ever unless somebody starts an executor for their task. */
-function unservedWarnings(broker: BrokerStatus, up: Up): Trouble[] {
+function unservedWarnings(broker: BrokerStatus, up: Up, pauses: readonly NamedPause[]): Trouble[] {
   const { activity, executors } = broker;
   const unserved = (activity?.awaited ?? []).filter(
     (task) => !executors.some(({ tasks }) => Object.hasOwn(tasks, task)),
@@ -247,7 +255,11 @@ function unservedWarnings(broker: BrokerStatus, up: Up): Trouble[] {
     lacksFfmpeg && unserved.includes(LOCAL_RUN_TASK)
       ? 'add [[executor]] name = "ffmpeg" to the configuration and run "reelhost reload"'
       : 'start the executor for it';
-  const advice = loading.length > 0 ? forLoading : forMissing;
+  const unknown = pauses.filter(
+    (pause) => pause.kind === 'executor' && !executors.some(({ name }) => pausesExecutor(pause, name)),
+  );
+  const forPaused = unknown.length > 0 && `resume ${unknown.map(labelOf).join(' or ')}, whose tasks are not known yet`;
+  const advice = forPaused || (loading.length > 0 ? forLoading : forMissing);
   return [{ code: 'task_unserved', message, fix: `${advice}, or cancel them: reelhost jobs` }];
 }
 

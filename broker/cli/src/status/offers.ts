@@ -36,7 +36,7 @@ export function offerWarnings(
   expected: readonly UpPartStatus[],
 ): (Trouble & { readonly fix: string })[] {
   return offers.flatMap(({ task, problem }) => {
-    if (problem === null) return [];
+    if (problem === null || problem === 'paused') return [];
     const [why, remedy] = PROBLEMS[problem];
     const awaited = problem === 'unserved' ? possibleServers(expected, task).filter(({ crashed }) => !crashed) : [];
     const fix =

@@ -1,8 +1,10 @@
 /** Implements `reelhost status`, which shows the host's state. It exits with 0 if healthy, 3 if not running, else 4. */
 import { setTimeout as wait } from 'node:timers/promises';
 import { COMMAND_TASKS } from '@reelhost/daemon/contracts/command-order';
+import { type PauseTarget, pausesExecutor } from '@reelhost/daemon/contracts/pause-target';
 import type { ExecutorStatus } from '../client/health/broker-status.js';
 import { BRIDGES, type BridgeName, type BridgeStatus, GATEWAY_PAUSE } from '../client/state-dir/bridge-status.js';
+import { describePause } from '../client/state-dir/named-pauses.js';
 import type { UpPartStatus } from '../client/state-dir/status-file.js';
 import { describeGate } from '../client/state-dir/work-gate.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
@@ -101,6 +103,8 @@ function describe(found: HostStatus, names: EncodeNames, colors: Colors): string
   }
   lines.push(...jobLines(found, colors));
   if (found.state !== 'not_running') lines.push(...workLines(found, colors));
+  if (found.pauses.length > 0) lines.push('');
+  for (const pause of found.pauses) lines.push(`${colors.bold('pause')}     ${describePause(pause)}`);
   lines.push(...sharingLines(found, names, colors), ...BRIDGES.flatMap((name) => bridgeLines(name, found, colors)));
   lines.push(...sourceCacheLines(found.sourceCache, found.bridge.alive, colors));
   lines.push(...modelLines(found.bridge, colors));
@@ -115,7 +119,7 @@ function describe(found: HostStatus, names: EncodeNames, colors: Colors): string
     lines.push('', `${colors.bold('broker')}    ${facts.join(', ')}`);
   }
   for (const executor of broker.executors) {
-    lines.push(`${colors.bold('executor')}  ${nameOf(executor)}, ${loadOf(executor)}`);
+    lines.push(`${colors.bold('executor')}  ${nameOf(executor)}, ${loadOf(executor, found.pauses)}`);
     if (!executor.name?.startsWith('task:'))
       lines.push(`          ${colors.dim(Object.keys(executor.tasks).join(', '))}`);
     // On an on-demand host, omit that no GPU encoder works: most computers have none, and nobody has configured one.
@@ -144,9 +148,11 @@ function nameOf({ name, software, runtimeId }: ExecutorStatus): string {
   return name?.replace(/^task:/, 'task ') ?? software ?? runtimeId;
 }
 
-function loadOf({ standby, inFlight, maxConcurrency }: ExecutorStatus): string {
-  if (standby === undefined) return `${inFlight} of ${maxConcurrency} busy`;
-  return standby === 'starting' ? 'starting' : 'standby, starts with its next job';
+function loadOf({ name, standby, inFlight, maxConcurrency }: ExecutorStatus, pauses: readonly PauseTarget[]): string {
+  const isPaused = pauses.some((pause) => pausesExecutor(pause, name) || `${pause.kind}:${pause.name}` === name);
+  if (standby === undefined) return `${inFlight} of ${maxConcurrency} busy${isPaused ? ', paused' : ''}`;
+  if (standby === 'starting') return 'starting';
+  return isPaused ? 'paused' : 'standby, starts with its next job';
 }
 
 /** Lists the running watches. A crashed watch appears among the problems at the top instead. */

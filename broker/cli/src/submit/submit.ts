@@ -6,6 +6,7 @@ import { BrokerError, type JobHandle } from '@reelhost/sdk';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';
 import { asCommandError } from '../client/connect/broker-access.js';
 import { jobName, jobOptions, submitter } from '../client/jobs/job-options.js';
+import { printPauseNotices } from '../client/jobs/pause-notice.js';
 import { enqueueJob, UnconfirmedJob } from '../client/jobs/unconfirmed-job.js';
 import { INTERRUPTED } from '../client/progress/job-progress.js';
 import { untilEnd } from '../client/progress/job-wait.js';
@@ -103,6 +104,7 @@ export function submitTask(
     if (warning !== undefined)
       printNotice(`warning: ${warning}\nIts jobs wait for one; "reelhost cancel ID" ends them.`);
     if (wholeOfQueue(options.queue ?? '') !== undefined) printNotice(PART_WARNING);
+    await printPauseNotices(client, request);
     if (jobs.length < inputs.length) printNotice(describeRest(inputs, jobs));
     if (options.follow === true && jobs[0] !== undefined) return followSubmitted(client, jobs[0].handle, interrupt);
     if (wait && failure === undefined)

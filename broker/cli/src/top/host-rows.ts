@@ -5,6 +5,7 @@
 
 import { shortId } from '../client/jobs/job-ids.js';
 import { GATEWAY_PAUSE } from '../client/state-dir/bridge-status.js';
+import { describePause } from '../client/state-dir/named-pauses.js';
 import { describeGate } from '../client/state-dir/work-gate.js';
 import { failedText, pauseLimitLines } from '../status/job-lines.js';
 import { formatBytes } from '../terminal/amounts.js';
@@ -46,7 +47,7 @@ export function titleLine({ host, running, waiting, unlisted }: Snapshot, column
 /** Lists the host's pauses, problems and warnings, each with its fix if it has one. */
 export function notices({ host, running }: Snapshot): string[] {
   const { state, work, bridge, troubles, warnings } = host;
-  const pause = work.isOpen ? [] : [describeGate(work, 'press u to resume')];
+  const pause = [...(work.isOpen ? [] : [describeGate(work, 'press u to resume')]), ...host.pauses.map(describePause)];
   if (state === 'not_running') {
     const fix = troubles[0]?.fix ? ` (${troubles[0].fix})` : '';
     return [...pause, `no host is running; its jobs appear here when it starts${fix}`].map(plain);

@@ -8,6 +8,7 @@ const NOW = 1_800_000_000_000;
 const HOST = {
   ...{ state: 'healthy', troubles: [], warnings: [], resources: [], up: null, bridge: { jobs: [] }, bencher: {} },
   work: { isOpen: true, code: null },
+  pauses: [],
   broker: { answers: true },
 };
 const job = (id, state, more = {}) => ({

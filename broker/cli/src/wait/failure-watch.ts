@@ -10,13 +10,12 @@ import { awaitHost } from '../client/connect/await-host.js';
 import type { Broker } from '../client/connect/connection.js';
 import { discreetName } from '../client/jobs/discreet-name.js';
 import { findEntries, inBatches, type JobEntry } from '../client/jobs/history.js';
-import { isLocal, type JobFilter } from '../client/jobs/job-filter.js';
-import { nameSearch } from '../client/jobs/name-search.js';
+import { entryTest, isLocal, type JobFilter } from '../client/jobs/job-filter.js';
 import { taskKeys } from '../client/jobs/task-names.js';
 import type { PathOptions } from '../config/paths.js';
 import type { JobEnd } from './job-end.js';
 
-/** The failed and cancelled jobs that match a filter's `keys`, `find` and `since`. */
+/** The failed and cancelled jobs that match a filter's `keys`, `queues`, `find` and `since`. */
 export class Failures {
   readonly ends = new Map<string, JobEnd>();
   /** Whether a matching job did not succeed, and was removed before it could be read. */
@@ -26,19 +25,19 @@ export class Failures {
 
   async add(client: Broker, { done, failed, cancelled, job_ids }: EndedJobs): Promise<void> {
     const ids = [...new Set(job_ids)].filter((id) => failed + cancelled > 0 || this.ends.has(id));
-    const hasName = nameSearch(client, this.filter.find);
+    const isWanted = entryTest(client, this.filter);
     const jobs = await inBatches(ids, async (id) => {
       const job = (await findEntries(client, id)).find(({ ops }) => ops[0]?.id === id);
       // Forget the job's earlier failure, because a retry may have replaced it.
       if (job !== undefined || failed + cancelled === 0) this.ends.delete(id);
-      if (job !== undefined && hasName(job)) this.#remember(client, job);
+      if (job !== undefined && isWanted(job)) this.#remember(client, job);
       return job;
     });
     const removed = jobs.filter((job) => job === undefined).length;
     const doneNotFound = done - jobs.filter((job) => job?.state === 'done').length;
     // Report a removed failure only if more jobs are missing than the successful ones can account for. A removed job's
-    // task, name and age are unknown, so it also counts only if the filter selects by none of them.
-    const matchesAll = (this.filter.keys ?? this.filter.find ?? this.filter.since) === undefined;
+    // task, queue, name and age are unknown, so it also counts only if the filter selects by none of them.
+    const matchesAll = (this.filter.keys ?? this.filter.queues ?? this.filter.find ?? this.filter.since) === undefined;
     if (matchesAll && removed > Math.max(0, doneNotFound)) this.hasUnread = true;
   }
 
@@ -70,7 +69,7 @@ export async function watchFailures(filter: JobFilter, since: number, options: P
   // Ignore errors here, because the wait itself reports a failing broker.
   const ignore = (): undefined => undefined;
   const keys = filter.tasks ? await taskKeys(client, filter.tasks, true).catch(() => filter.tasks) : filter.keys;
-  const failures = new Failures({ keys, find: filter.find, since: filter.since });
+  const failures = new Failures({ ...filter, keys });
   let reading = Promise.resolve();
   const onEnds = (ended: EndedJobs): void => {
     reading = reading.then(() => failures.add(client, ended)).catch(ignore);

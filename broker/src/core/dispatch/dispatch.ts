@@ -25,7 +25,7 @@ import { activeWaitersOf, dueAwaitedJobs, waitersOf } from '../sharing/nested-wa
 import { termsOf } from '../sharing/policy.js';
 import { beginLoad, mayLoad, reconcileResidents, unloadUnused } from '../sharing/residents.js';
 import { hasOwners } from '../sharing/servers.js';
-import { requestStart } from '../sharing/standby.js';
+import { requestStart, standInForPaused } from '../sharing/standby.js';
 import { orderOfRound, residentOf } from '../sharing/turns.js';
 import { countedNeeds } from '../sharing/units.js';
 import { after, type Core, hostTime } from '../state.js';
@@ -59,6 +59,7 @@ export function dispatch(core: Core): void {
   while (core.dispatchWanted) {
     core.dispatchWanted = false;
     reconcileResidents(core);
+    standInForPaused(core);
     queueFirstStarts(core);
     const isOpen = !core.draining && core.degraded === null;
     const demands: Demand[] = [];
@@ -175,7 +176,7 @@ function reserve(core: Core, round: Round, reserved: Reserved, needs: Needs | nu
  * behind a job that may not start.
  */
 function separateAwaitedJobs(core: Core): void {
-  let isHeld = core.isPaused || core.policy.draining;
+  let isHeld = core.isPaused || core.pauses.length > 0 || core.policy.draining;
   for (const { draining } of core.policy.executors.values()) isHeld ||= draining === true;
   const groups = new Map<Job, string>();
   for (const job of isHeld ? dueAwaitedJobs(core) : []) {

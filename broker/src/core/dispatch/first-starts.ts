@@ -12,7 +12,8 @@ import { Budget } from '../sharing/budget.js';
 import { blockingResidents, evictFor } from '../sharing/eviction.js';
 import { budgetAt, dropPositions, lastPosition } from '../sharing/hold-positions.js';
 import { enclosingRuns } from '../sharing/nested-waits.js';
-import { beginLoad, hasUnservedJob, isOver, mayLoad, rulesOf, unload } from '../sharing/residents.js';
+import { isExecutorPaused } from '../sharing/paused-executors.js';
+import { beginLoad, hasUnservedJob, isOver, isResidentPaused, mayLoad, rulesOf, unload } from '../sharing/residents.js';
 import { serversOf } from '../sharing/servers.js';
 import { type Core, hostTime } from '../state.js';
 
@@ -36,7 +37,12 @@ export function queueFirstStarts(core: Core): void {
     const key = keyOf(resident);
     const isWanted = wantsFirstStart(core, resident);
     // A pause aborts a start that only serves to learn the executor's tasks, because the owner wants the memory back.
-    if (!isWanted && core.isPaused && resident.record.registration === null && resident.load?.state === 'loading')
+    if (
+      !isWanted &&
+      (core.isPaused || isExecutorPaused(core, resident.name)) &&
+      resident.record.registration === null &&
+      resident.load?.state === 'loading'
+    )
       unload(core, resident);
     if (!isWanted || !mayLoad(core, resident) || defersToOthers(core, resident)) {
       dropPositions(core, key);
@@ -79,8 +85,8 @@ export function resourcesOfFirstStarts(core: Core): string[] {
 }
 
 function wantsFirstStart(core: Core, resident: Resident): boolean {
-  if (resident.record.registration !== null) return false;
-  const isHeld = core.policy.draining || (core.isPaused && rulesOf(core, resident).ignore_pause !== true);
+  if (resident.record.registration !== null || isExecutorPaused(core, resident.name)) return false;
+  const isHeld = core.policy.draining || isResidentPaused(core, resident);
   return !isHeld || hasUnservedWork(core);
 }
 

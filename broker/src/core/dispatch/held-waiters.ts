@@ -8,13 +8,16 @@ import { type HeldWaiters, passiveWaiters, stalledWaiters, withEnclosingRuns } f
 import { serversOf } from '../sharing/servers.js';
 import type { Core } from '../state.js';
 import { runsBehind } from '../steps/deadlock.js';
+import { runsBehindPauses } from './named-pauses.js';
 import { isPausedFor } from './placement.js';
 
 export function heldWaiters(core: Core): HeldWaiters {
+  const named = runsBehindPauses(core);
   const behind = (
     isHeld: (job: Job) => boolean,
     withOwn: boolean = core.policy.startsOwnJobs,
-  ): ReadonlySet<Execution> => runsBehind(core, [...withEnclosingRuns(core, passiveWaiters(core, isHeld, withOwn))]);
+  ): ReadonlySet<Execution> =>
+    runsBehind(core, [...named, ...withEnclosingRuns(core, passiveWaiters(core, isHeld, withOwn))]);
   const isPaused = (job: Job): boolean =>
     isPausedFor(core, job, null) && serversOf(core, job).every((peer) => isPausedFor(core, job, peer));
   return { byStop: behind(() => true), byDrain: behind(() => true, true), byPause: behind(isPaused) };

@@ -9,7 +9,15 @@ import { backoffMs } from '@reelhost/daemon/backoff';
 import { processNeeds } from '../model/resident.js';
 import { blockingResidents, evictFor } from '../sharing/eviction.js';
 import { budgetAt } from '../sharing/hold-positions.js';
-import { beginLoad, isOver, LATE_TASK_MS, mayLoad, needsDiscovery, rulesOf } from '../sharing/residents.js';
+import {
+  beginLoad,
+  isOver,
+  isResidentPaused,
+  LATE_TASK_MS,
+  mayLoad,
+  needsDiscovery,
+  rulesOf,
+} from '../sharing/residents.js';
 import type { Core } from '../state.js';
 
 /** Restarts resident executors to see whether they have further tasks. Call it after a whole round of dispatching. */
@@ -17,7 +25,7 @@ export function discoverLateTasks(core: Core): void {
   for (const resident of core.residents.values()) {
     const rules = rulesOf(core, resident);
     const needs = processNeeds(resident.name, rules.needs?.uses ?? {});
-    const isHeld = core.policy.draining || (core.isPaused && rules.ignore_pause !== true);
+    const isHeld = core.policy.draining || isResidentPaused(core, resident);
     const isWanted = !isHeld && mayLoad(core, resident) && needsDiscovery(core, resident);
     if (!isWanted || isAnyLoading(core) || budgetAt(core, null, needs).lack(needs) !== null) {
       resident.needsDiscoverySince = null;

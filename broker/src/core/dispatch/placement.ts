@@ -26,6 +26,7 @@ import { type Ancestors, ancestorsOf, lendersAmong, loanFault, stepShortage } fr
 import { shortageInQueue } from '../steps/step-queue.js';
 import { belongsTo, countSteps } from '../steps/step-records.js';
 import { stepRulesOf } from '../steps/step-rules.js';
+import { pausesOn } from './named-pauses.js';
 
 /**
  * The reasons why a job cannot start. A job with a later reason in this list is closer to starting.
@@ -109,9 +110,10 @@ function ruleBlocker(
   // If a draining resident executor is not running, do not start it again, not even for a job of an open session.
   if (peer.rules.draining === true && core.residents.get(needs?.shared?.executor ?? '')?.isActive === false)
     return 'stopping';
-  if (sessionId !== null) return null;
   // If this executor is already being started for the job, treat the job as running, so no pause or drain blocks it.
   const hasBegun = job.isReserved && core.lanes.reserved.get(job)?.name === peer.name;
+  if (!hasBegun && pausesOn(core, job, peer).length > 0) return 'paused';
+  if (sessionId !== null) return null;
   if (ancestors.some(({ connection }) => connection === null)) return 'parent';
   if (ancestors.length > 0 && loanFault(core, ancestors, needs) !== undefined) return 'loan';
   const hold = hasBegun ? null : drainOrPauseBlocker(core, job, peer, ancestors);

@@ -1,5 +1,6 @@
 /** Explains why a job waits, and who holds or wants each resource. Changes nothing. */
 
+import { labelOf } from '@reelhost/daemon/contracts/pause-target';
 import { type DemandView, type ResourcesView, usesFault, type WaitingView, wholeOfQueue } from '@reelhost/protocol';
 import { opOf } from '../jobs/job-contents.js';
 import { isBehind } from '../jobs/pacing.js';
@@ -15,6 +16,7 @@ import { countedNeeds, lenderOf, ownUnits } from '../sharing/units.js';
 import type { Core } from '../state.js';
 import { ancestorsOf, lendersAmong, scarceForStep, stepShortage } from '../steps/lending.js';
 import { missingReportText } from './missing-reports.js';
+import { pausesOn } from './named-pauses.js';
 import { drainOrPauseBlocker, evictionDemand, findPlacement, stoppingDependency } from './placement.js';
 import { evictionView, firstStartsText, idleHolders, loadsView, residentHolders } from './resident-views.js';
 import { routeOf } from './settlement.js';
@@ -74,6 +76,9 @@ function blockerView(core: Core, job: Job): WaitingView {
   const shortage = ancestors.length > 0 ? stepShortage(core, ancestors, needs) : budget.lack(needs, job);
   const demand = blocker === null ? evictionDemand(core, job, needs) : null;
   if (demand !== null) return evictionView(core, demand);
+  const pauses = blocker === 'executor' || blocker === 'paused' ? pausesOn(core, job, peer).map(labelOf) : [];
+  if (pauses.length > 0)
+    return { reason: 'paused', message: `${pauses.join(' and ')}, which ${pauses.length > 1 ? 'are' : 'is'} paused` };
   // If both the slot and a resource are taken, report the resource, which is more informative.
   switch (blocker === 'slot' ? (shortage ?? blocker) : blocker) {
     case 'executor': {

@@ -62,6 +62,7 @@ export class Policy {
   /** The capacity of each resource, including the resources whose units have names. */
   readonly resources: ResourceCounts;
   readonly units: ReadonlyMap<string, readonly string[]>;
+  readonly queues: ReadonlyMap<string, number>;
   readonly draining: boolean;
   readonly startsOwnJobs: boolean;
   readonly tasks: ReadonlyMap<string, Rules>;
@@ -72,6 +73,7 @@ export class Policy {
   constructor({
     resources,
     units = {},
+    queues = {},
     draining = false,
     starts_own_jobs = false,
     tasks = {},
@@ -79,6 +81,7 @@ export class Policy {
   }: HostPolicy) {
     this.resources = capacityOf({ resources, units });
     this.units = new Map(Object.entries(units));
+    this.queues = new Map(Object.entries(queues));
     this.draining = draining;
     this.startsOwnJobs = starts_own_jobs;
     this.tasks = rulesByName(tasks);

@@ -27,7 +27,7 @@ export interface HeldWaiters {
   readonly byStop: ReadonlySet<Execution>;
   /** The subset of `byStop` whose awaited job would not start during `stop --drain` either. */
   readonly byDrain: ReadonlySet<Execution>;
-  /** The executions that wait for a job which the current pause keeps queued. Empty unless the host is paused. */
+  /** The executions that wait for a job which a current pause keeps queued. */
   readonly byPause: ReadonlySet<Execution>;
 }
 
@@ -116,7 +116,7 @@ function neededJobs(core: Core, withOwn: boolean): Job[] {
 }
 
 /** Whether a job still waits in the queue. False for a session's job, and once an executor is starting for the job. */
-function isQueued({ state, isReserved, definition }: Job): boolean {
+export function isQueued({ state, isReserved, definition }: Job): boolean {
   return state !== 'executing' && !isFinal(state) && !isReserved && definition.sessionId === null;
 }
 
@@ -130,7 +130,7 @@ function cannotStart(core: Core, job: Job): boolean {
  * Returns the unfinished jobs that these clients watch, and the jobs that those depend on. Steps are left out. The
  * parts of those jobs, such as chunks, are not added, because the broker queues them in lanes of their own.
  */
-function awaitedJobs(
+export function awaitedJobs(
   core: Core,
   clients: readonly Peer[] = waitingClients(core),
   counts: (client: Peer, watched: Job) => boolean = () => true,

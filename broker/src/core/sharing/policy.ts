@@ -9,8 +9,9 @@ import { processNeeds } from '../model/resident.js';
 import { type Core, type RequestRef, refuse, reply } from '../state.js';
 import { executorNeeds } from './file-ops.js';
 import { reconcileKeptOps } from './kept-ops.js';
+import { forgetRemovedExecutors } from './paused-executors.js';
 import { registryChanged } from './registry.js';
-import { reconcileStandby, timeIdleness } from './standby.js';
+import { followPauses, reconcileStandby, timeIdleness } from './standby.js';
 
 /** Handles `reload_policy`. Nothing that runs is stopped, even if a resource has shrunk. */
 export function reloadPolicy(core: Core, peer: Peer, request: RequestRef): void {
@@ -21,6 +22,7 @@ export function reloadPolicy(core: Core, peer: Peer, request: RequestRef): void 
   core.policy = new Policy(policy);
   for (const each of core.peers.values()) identify(core, each);
   reconcileKeptOps(core, before);
+  forgetRemovedExecutors(core, before);
   reconcileStandby(core);
   for (const { placeholder } of core.standby.values()) identify(core, placeholder);
   for (const execution of core.executions.values()) renewTerms(core, execution);
@@ -31,6 +33,9 @@ export function reloadPolicy(core: Core, peer: Peer, request: RequestRef): void 
 export function readGate(core: Core): void {
   core.isPaused = core.world.isPaused();
   core.dispatchWanted = true;
+  const before = JSON.stringify(core.pauses);
+  core.pauses = core.world.pauses();
+  if (JSON.stringify(core.pauses) !== before) followPauses(core);
 }
 
 /**
@@ -114,6 +119,7 @@ export function renewTerms(core: Core, execution: Execution): void {
   core.dispatchWanted = true;
 }
 
-export function queueLimit({ settings }: Core, queue: string): number {
-  return Object.hasOwn(settings.queues, queue) ? (settings.queues[queue] as number) : settings.queueConcurrency;
+export function queueLimit({ policy, settings }: Core, queue: string): number {
+  const byFlag = Object.hasOwn(settings.queues, queue) ? settings.queues[queue] : undefined;
+  return policy.queues.get(queue) ?? byFlag ?? settings.queueConcurrency;
 }

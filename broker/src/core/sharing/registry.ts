@@ -12,6 +12,7 @@ import { type Core, log, push, type RequestOf, type RequestRef, refuse, reply } 
 import { takenSlots } from './coordinators.js';
 import { awaitStop, recordOps, recordRegistration } from './kept-ops.js';
 import { type HeldWaiters, isRepeatableWithWaiters, stalledWaiters, waitersOf } from './nested-waits.js';
+import { isExecutorPaused, isWhollyPaused, rememberTasks } from './paused-executors.js';
 
 /** A UTF-16 unit has at most this many bytes in UTF-8. */
 const BYTES_PER_UNIT = 3;
@@ -67,8 +68,9 @@ export function spaceMeasured(core: Core, freeBytes: number): void {
 
 function registryFields(core: Core, subscriber: Peer, prefix: string): string {
   // Hide an executor that has never run from subscribers other than the supervisor, because its task attributes are not
-  // known yet. Their subscription starts that executor.
-  const hasRun = ({ name }: Peer): boolean => core.standby.get(name ?? '')?.retired !== null;
+  // known yet. Their subscription starts that executor, unless it is paused.
+  const hasRun = ({ name }: Peer): boolean =>
+    core.standby.get(name ?? '')?.retired !== null || isExecutorPaused(core, name);
   const executors = listedExecutors(core).filter((peer) => hasRun(peer) || !needsLiveRegistry(subscriber));
   return `,"runtimes":${runtimesText(core, prefix, null, executors)},"space":${JSON.stringify(spaceView(core))}`;
 }
@@ -129,6 +131,7 @@ export function endStandby(core: Core, name: string | null): void {
   if (name === null || standby === undefined) return;
   core.standby.delete(name);
   standby.startTimer?.cancel();
+  core.dispatchWanted = true;
   for (const task of [...standby.placeholder.tasks.keys()]) withdraw(core, standby.placeholder, task);
   registryChanged(core);
 }
@@ -172,6 +175,7 @@ function runtimeText(core: Core, peer: Peer, declarations: readonly (readonly [s
     extension: peer.extension,
     ...(peer.isForeign && { foreign: true }),
     ...(standby !== undefined && { standby }),
+    ...(isWhollyPaused(core, peer) && { paused: true }),
     silent_ms: peer.silentSince === null ? null : Math.round(core.now.mono - peer.silentSince),
   } satisfies Omit<RuntimeView, 'tasks'>);
   return `${head.slice(0, -1)},"tasks":{${tasks.join(',')}}}`;
@@ -189,6 +193,7 @@ export function registerTasks(core: Core, peer: Peer, request: RegisterTasks): v
   peer.workedAt = core.now.mono;
   for (const task of request.tasks) serve(core, peer, task, request.declarations?.[task] ?? PLAIN_DECLARATION);
   recordRegistration(core, peer);
+  rememberTasks(core, peer);
   core.dispatchWanted = true;
   registryChanged(core);
   reply(core, peer, 'tasks_registered', request.request_id, `,"tasks":${JSON.stringify(request.tasks)}`);

@@ -10,15 +10,15 @@
  *
  * The resources are never freed before step 4, not even by a timer, a lost connection or a restart of the broker.
  */
-import { RawJson } from '@reelhost/protocol';
 import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
 import { type Needs, NO_RULES, type Rules } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import { type Load, Resident, type ResidentRecord } from '../model/resident.js';
 import { after, type Core, hostTime, log } from '../state.js';
-import { registryChanged, serve, withdraw } from './registry.js';
+import { declaredTasks, isExecutorPaused } from './paused-executors.js';
+import { registryChanged, withdraw } from './registry.js';
 import { serversOf } from './servers.js';
-import { placeholderFor } from './standby.js';
+import { standIn } from './standby.js';
 import { pickUnits } from './units.js';
 
 /** The shortest time for which a process stays loaded, because it may register its tasks in several messages. */
@@ -28,6 +28,11 @@ export const LATE_TASK_MS = 60_000;
 
 export function rulesOf(core: Core, { name }: Resident): Rules {
   return core.policy.executors.get(name) ?? NO_RULES;
+}
+
+/** Whether the host's pause or one of its own applies to an executor. */
+export function isResidentPaused(core: Core, resident: Resident): boolean {
+  return (core.isPaused && rulesOf(core, resident).ignore_pause !== true) || isExecutorPaused(core, resident.name);
 }
 
 export function restoreResidents(core: Core): void {
@@ -48,7 +53,12 @@ export function reconcileResidents(core: Core): void {
     resident.timer = null;
     if (load !== null && load.startId !== startId) processExited(core, resident, load);
     else if (load?.state === 'loading') limitLoading(core, resident, load);
-    if (resident.record.id !== id) forgetTasks(core, resident, { id, hasFailed: false, failures: undefined });
+    // A paused executor keeps its old tasks, because it may not start in order to register them again.
+    if (
+      resident.record.id !== id &&
+      (id === undefined || !isExecutorPaused(core, name) || !resident.record.registration)
+    )
+      forgetTasks(core, resident, { id, hasFailed: false, failures: undefined });
     completeRegistration(core, resident);
     reconcilePlaceholder(core, resident);
     if (id !== undefined || resident.load !== null) continue;
@@ -149,10 +159,7 @@ export function residentRegistered(core: Core, peer: Peer): void {
   peer.isRetired ||= !resident.isActive || (peer.isForeign && peer.socket === null);
   if (peer.isRetired || load === null) return;
   const isFirst = load.state === 'loading';
-  const declared = [...peer.tasks].map(
-    ([task, each]) => [task, { ...each, attributes: each.attributes.text }] as const,
-  );
-  const tasks = { ...registration?.tasks, ...Object.fromEntries(declared) };
+  const tasks = { ...registration?.tasks, ...declaredTasks(peer) };
   const expected = isFirst ? Object.keys(tasks) : (registration?.lateTasks ?? []);
   const known = { ...registration, tasks, lateTasks: expected.filter((task) => !peer.tasks.has(task)) };
   const { runtimeId, software, offeredSlots, extension, isForeign } = peer;
@@ -185,13 +192,13 @@ export function mayUnload(core: Core, resident: Resident): boolean {
 export function unloadUnused(core: Core): void {
   for (const resident of core.residents.values()) {
     if (!mayUnload(core, resident)) continue;
-    const { idle_stop_ms: idleMs, ignore_pause: ignoresPause } = rulesOf(core, resident);
+    const { idle_stop_ms: idleMs } = rulesOf(core, resident);
     const peers = connectionsOf(core, resident);
     resident.awaySince = peers.length > 0 ? null : (resident.awaySince ?? core.now.mono);
     let until: number | undefined;
     if (resident.awaySince !== null) until = resident.awaySince + core.settings.resumeWindowMs;
     else if (core.claims.some(({ needs }) => needs.shared?.executor === resident.name)) continue;
-    else if (core.isPaused && ignoresPause !== true) until = core.now.mono;
+    else if (isResidentPaused(core, resident)) until = core.now.mono;
     else if (idleMs !== undefined) {
       const stayMs = Math.max(idleMs, needsDiscovery(core, resident) ? LATE_TASK_MS : 0);
       until = Math.max(...peers.map(({ workedAt }) => workedAt)) + stayMs;
@@ -232,11 +239,7 @@ function reconcilePlaceholder(core: Core, resident: Resident): void {
   if (registration === null || rules.start_id === undefined) return dropPlaceholder(core, resident);
   if (resident.placeholder !== null) resident.placeholder.rules = rules;
   else if (load?.state !== 'loaded' || connectionsOf(core, resident).length === 0) {
-    const placeholder = placeholderFor(core, resident.name, { ...registration, rules }, registration.isForeign);
-    placeholder.extension = registration.extension;
-    for (const [task, each] of Object.entries(registration.tasks))
-      serve(core, placeholder, task, { ...each, attributes: RawJson.trusted(each.attributes) });
-    resident.placeholder = placeholder;
+    resident.placeholder = standIn(core, resident.name, rules, registration);
     registryChanged(core);
   }
 }

@@ -65,12 +65,13 @@ export interface Offer extends OfferedArgs {
 
 export interface OfferState extends OfferedArgs, Pick<Offer, 'task' | 'inputs' | 'sandbox'> {
   /** Why the task is not offered to the gateway at present. */
-  readonly problem: 'unserved' | 'not_idempotent' | null;
+  readonly problem: 'unserved' | 'paused' | 'not_idempotent' | null;
 }
 
 /** An executor in the broker's registry, with only the fields that {@link offerStates} reads. */
 interface Server {
   readonly name?: string | undefined;
+  readonly paused?: boolean | undefined;
   readonly tasks: Readonly<Record<string, { readonly idempotent?: boolean | undefined }>>;
 }
 
@@ -89,7 +90,9 @@ export function offerStates(offers: readonly Offer[], runtimes: readonly Server[
 
 function problemOf({ task, executors, isIdempotent }: Offer, runtimes: readonly Server[]): OfferState['problem'] {
   const servers = runtimes.filter(({ tasks }) => Object.hasOwn(tasks, task));
-  if (!servers.some(({ name = '' }) => executors.includes(name))) return 'unserved';
+  const own = servers.filter(({ name = '' }) => executors.includes(name));
+  if (own.length === 0) return 'unserved';
+  if (own.every(({ paused }) => paused)) return 'paused';
   return isIdempotent || servers.every(({ tasks }) => tasks[task]?.idempotent) ? null : 'not_idempotent';
 }
 

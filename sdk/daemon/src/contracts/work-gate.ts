@@ -13,9 +13,10 @@ import { type FSWatcher, watch } from 'node:fs';
 import { isEarlierBoot } from '../platform/boot.js';
 import { hasProcessEnded, isProcessAlive } from '../platform/processes.js';
 import { type GuestCode, type GuestStatusFile, HOST_FILES, MAX_NOTE_CHARS, readHostFile } from './host-files.js';
+import { NAMED_PAUSE_PREFIX, type NamedPause } from './named-pauses.js';
 import { recordEnd, remainingUntil, type TimedPause } from './pause-end.js';
 
-const GATE_FILES = [HOST_FILES.bridgeControl, HOST_FILES.guestStatus, HOST_FILES.upStatus];
+const GATE_FILES = [HOST_FILES.bridgeControl, HOST_FILES.guestStatus, HOST_FILES.upStatus, NAMED_PAUSE_PREFIX];
 const POLL_MS = 500;
 const BUSY_MS = 250;
 /**
@@ -154,13 +155,17 @@ export function watchGate(
 }
 
 /**
- * Calls `read` now and whenever the gate may have changed. Returns a function that stops the watching.
+ * Calls `read` now and whenever the gate may have changed. Returns a function that stops the watching. If `read` also
+ * returns named pauses, it is called when one of them ends.
  *
  * inotify has to watch the whole state directory, because the gate's files may be absent, and each write replaces them.
  * It then also reports every write to the journal. To limit that cost, an event for any other file turns inotify off
  * for {@link BUSY_MS}. Without inotify, this function polls.
  */
-export function watchGateFiles(stateDir: () => string | undefined, read: (folder: string) => WorkGate): () => void {
+export function watchGateFiles(
+  stateDir: () => string | undefined,
+  read: (folder: string) => WorkGate & { readonly named?: readonly NamedPause[] },
+): () => void {
   let watcher: FSWatcher | undefined;
   let timer: NodeJS.Timeout | undefined;
   let isClosed = false;
@@ -183,7 +188,9 @@ export function watchGateFiles(stateDir: () => string | undefined, read: (folder
     // Start watching before the read, so that no write is missed.
     watcher ??= watchFolder(folder, onEvent);
     const gate = read(folder);
-    checkIn(watcher === undefined ? POLL_MS : recheckMs(gate));
+    const ends = (gate.named ?? []).flatMap(({ until }) => (until === null ? [] : checkDelayMs(until)));
+    const delayMs = Math.min(recheckMs(gate) ?? Number.POSITIVE_INFINITY, ...ends);
+    checkIn(watcher === undefined ? POLL_MS : Number.isFinite(delayMs) ? delayMs : null);
   }
   check();
   return () => {
@@ -212,6 +219,10 @@ function watchFolder(folder: string, onEvent: (name: string | null) => void): FS
  */
 function recheckMs({ isOpen, code, until, heldBy }: WorkGate): number | null {
   if (isOpen || (code === 'owner' && until === null && heldBy === undefined)) return null;
+  return checkDelayMs(until);
+}
+
+function checkDelayMs(until: string | null): number {
   const leftMs = Date.parse(until ?? '') - Date.now();
   return leftMs > -RECHECK_MS ? Math.min(Math.max(leftMs, BUSY_MS), RECHECK_MS) : RECHECK_MS;
 }

@@ -123,6 +123,8 @@ export type State = HostState & {
   problem: Problem | null;
   skewMs: number | null;
   hasExecutor: boolean;
+  /** The owner has paused each benchmark executor by name. It matters only if `hasExecutor` is set. */
+  isExecutorPaused: boolean;
   /** Why and since when the host is paused. `code` is `owner`, or names the `[guest]` rule that has paused it. */
   pause: { readonly code: string; readonly since: number; readonly holdsRunning: boolean } | null;
   /** Whether the broker last reported other work on the host, when it did, and when it may be probed again. */
@@ -162,6 +164,7 @@ export function restore(settings: Settings, rows: readonly string[], paused: boo
     skewMs: null,
     broker: 'absent',
     hasExecutor: false,
+    isExecutorPaused: false,
     host: { isBusy: false, answeredAt: Number.NEGATIVE_INFINITY, probeAt: now },
     lowSpace: null,
     paused,
@@ -200,6 +203,7 @@ export function isInPoll({ phase }: OpenLink): boolean {
 
 /** Whether the runner could run a job now. It polls only then, because a claim cannot be handed back. */
 export function wantsJob(state: State): boolean {
-  const canTakeWork = state.broker === 'ready' && state.hasExecutor && state.lowSpace === null;
+  const canTakeWork =
+    state.broker === 'ready' && state.hasExecutor && !state.isExecutorPaused && state.lowSpace === null;
   return canTakeWork && !state.paused && state.drain === null && state.job === null;
 }

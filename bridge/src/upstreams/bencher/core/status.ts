@@ -63,6 +63,7 @@ function conditionOf(state: State, now: number): [name: string, reason?: string,
   if (broker !== 'ready') return ['broker_unavailable', 'the broker does not answer', 'reelhost logs shows why'];
   if (!state.hasExecutor)
     return ['no_executor', 'no executor can run benchmarks', 'reelhost doctor checks the container engine'];
+  if (state.isExecutorPaused) return ['paused', 'the benchmark executor is paused'];
   if (openLink(state) === null) return ['connecting'];
   return state.host.isBusy && state.job === null
     ? ['connected', 'asks for no job until the host is free']

@@ -76,6 +76,7 @@ function applyLocal(context: StepContext, input: Exclude<UpstreamInput, LinkEven
       return hostProbed(context, input.isBusy);
     case 'runtimesChanged':
       state.hasExecutor = input.runtimes.some(({ tasks }) => BENCHMARK_TASK in tasks);
+      state.isExecutorPaused = !input.runtimes.some(({ tasks, paused }) => BENCHMARK_TASK in tasks && !paused);
       return;
     case 'taskProgressed':
       return job.progressed(context, input.id, input.progress.stage);

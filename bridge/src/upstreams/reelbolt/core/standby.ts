@@ -6,14 +6,14 @@ import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/contracts/executor-fault';
 import { jobTypeOfTask } from '@reelhost/protocol';
 import type { RegisteredRuntime } from '../../../core/work.js';
 
-/** An executor that is on standby, or that was woken from standby and has so far failed to start. */
+/** An executor that is on standby or paused, or that was woken from standby and has so far failed to start. */
 export interface StandbyExecutor {
   readonly name: string | undefined;
   readonly jobTypes: readonly string[];
   /**
    * The phase becomes `failed` only after a second failed start, because a startup check can time out on a busy host.
    */
-  readonly phase: 'standby' | 'retrying' | 'failed';
+  readonly phase: 'standby' | 'paused' | 'retrying' | 'failed';
   /** The `triedAt` that the executor reported for its first failed start. Another value means a second failure. */
   readonly firstTriedAt?: unknown;
 }
@@ -22,9 +22,9 @@ export function standbyExecutorsOf(
   runtimes: readonly RegisteredRuntime[],
   before: readonly StandbyExecutor[],
 ): StandbyExecutor[] {
-  return runtimes.flatMap(({ name, standby, tasks }): StandbyExecutor | [] => {
-    if (standby !== undefined)
-      return { name, jobTypes: Object.keys(tasks).flatMap((key) => jobTypeOfTask(key) ?? []), phase: 'standby' };
+  return runtimes.flatMap(({ name, standby, paused, tasks }): StandbyExecutor | [] => {
+    const jobTypes = Object.keys(tasks).flatMap((key) => jobTypeOfTask(key) ?? []);
+    if (paused === true || standby !== undefined) return { name, jobTypes, phase: paused ? 'paused' : 'standby' };
     const known = before.find((each) => each.name === name);
     const fault = tasks[EXECUTOR_FAULT_TASK];
     if (known === undefined || fault === undefined) return [];

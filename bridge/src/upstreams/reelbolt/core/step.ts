@@ -145,8 +145,9 @@ function apply(context: StepContext, input: Input): void {
 }
 
 function runtimesChanged({ state, now }: StepContext, runtimes: readonly RegisteredRuntime[]): void {
-  const capabilities = capabilitiesOf(runtimes, state.settings.jobTypes);
-  state.notOffered = unofferedOf(runtimes, capabilities);
+  const unpaused = runtimes.filter(({ paused }) => paused !== true);
+  const capabilities = capabilitiesOf(unpaused, state.settings.jobTypes);
+  state.notOffered = unofferedOf(unpaused, capabilities);
   state.blockedOps = blockedOpsOf(runtimes);
   state.standbyExecutors = standbyExecutorsOf(runtimes, state.standbyExecutors);
   if (!sameCapabilities(state.capabilities, capabilities)) {

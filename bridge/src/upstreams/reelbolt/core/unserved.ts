@@ -20,7 +20,11 @@ export function endUnserved(context: StepContext): void {
   const { state, now } = context;
   const broker = state.broker === 'absent' || state.broker === 'full' ? 'away' : state.broker;
   for (const job of state.jobs.values()) {
-    if (job.ending !== null || (broker === 'ready' && state.capabilities.jobTypes.includes(job.jobType))) {
+    // The job types of a paused executor are not offered, but it still finishes the accepted jobs.
+    const isServed =
+      state.capabilities.jobTypes.includes(job.jobType) ||
+      hasStandbyExecutor(state.standbyExecutors, job.jobType, 'paused');
+    if (job.ending !== null || (broker === 'ready' && isServed)) {
       state.unserved.delete(job);
       continue;
     }

@@ -56,7 +56,12 @@ export function requireCurrentRelease({ terms }: Pick<BrokerClient, 'terms'>, fe
   if (lacksCurrentRelease(running)) throw missingFeatureError(running, feature);
   // Check `up` too. If it has restarted its broker since the upgrade, the broker is newer than the rest of the host.
   const stateDir = stateDirOf(terms);
-  const up = stateDir === undefined ? null : readUpStatus(stateDir);
+  if (stateDir !== undefined) requireCurrentUp(stateDir, feature);
+}
+
+/** The part of {@link requireCurrentRelease} that also works while the broker does not answer. */
+export function requireCurrentUp(stateDir: string, feature: string): void {
+  const up = readUpStatus(stateDir);
   if (up === null || !isUpAlive(up)) return;
   const { version = PREVIOUS_RELEASE } = up;
   if (lacksCurrentRelease(version)) throw missingFeatureError(version, feature);

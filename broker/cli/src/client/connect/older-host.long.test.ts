@@ -134,6 +134,13 @@ test('a new feature needs both the broker and `up` of this release', async ({ ow
   const refusal = `the running host is version 0.15.0, and --new needs ${version}; restart the host`;
   expect(() => requireCurrentRelease(previous, '--new')).toThrow(refusal);
   expect(() => requireCurrentRelease(current, '--new')).not.toThrow();
+  for (const words of [
+    ['pause', 'note'],
+    ['pause', '--queue', 'cnn'],
+    ['resume', 'note'],
+  ])
+    expect(await host.run(...words)).toMatchObject({ code: 4, err: expect.stringContaining(`needs ${version}`) });
+  expect(await owner.status()).toMatchObject({ work: { isOpen: true }, pauses: [] });
   await withoutStatusFields(owner, 'version');
   expect(() => requireCurrentRelease(current, '--new')).toThrow(refusal);
 });

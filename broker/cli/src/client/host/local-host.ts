@@ -37,6 +37,7 @@ import { connectToSlowBroker } from '../connect/slow-broker.js';
 import { readBrokerStatus } from '../health/broker-status.js';
 import { isFfmpeg, isProbing, PROBING_TEXT, PROBING_WITHIN_MS, pollDelayMs } from '../health/ffmpeg-probing.js';
 import { HostLog } from '../state-dir/host-log.js';
+import { pausedExecutorTest } from '../state-dir/named-pauses.js';
 import { isUpAlive, isUpStopping, readUpStatus, type UpPartStatus, type UpStatus } from '../state-dir/status-file.js';
 import { describeGate } from '../state-dir/work-gate.js';
 import { confirmFfmpegFault, wakeFfmpeg } from './ffmpeg-fault.js';
@@ -260,10 +261,17 @@ async function reachExecutor(attempt: Attempt, { client, lost }: Connection): Pr
  */
 function needsExecutorNow({ options, host, note }: Attempt): boolean {
   const gate = readGate(host.stateDir);
-  if (gate.isOpen || isOwnWorkOfJob(options)) return options.needsFfmpeg !== false;
+  // Do not start a paused executor. The job's reason for waiting names that pause.
+  if (gate.isOpen || isOwnWorkOfJob(options)) return options.needsFfmpeg !== false && !isFfmpegPaused(host.stateDir);
   const exception = options.needsFfmpeg === false ? ' (tasks with ignore_pause still start)' : '';
   note(`new jobs wait${exception}: this host is ${describeGate(gate)}`);
   return false;
+}
+
+function isFfmpegPaused(stateDir: string): boolean {
+  const isPaused = pausedExecutorTest(stateDir);
+  const processes = readUpStatus(stateDir)?.parts.filter(isFfmpeg) ?? [];
+  return processes.length > 0 && processes.every(({ executor }) => isPaused(executor));
 }
 
 /** Stops an idle on-demand host. Returns false if an executor is running a job, which must not be interrupted. */

@@ -18,6 +18,7 @@ import {
 } from '@reelhost/protocol/internal';
 import { type InspectQuery, jobTypeOfTask } from '@reelhost/sdk';
 import { type Fields, fieldsOf, numberOf, textOf, timeOf } from '../../core/json-fields.js';
+import { DEFAULT_QUEUE } from '../../core/queue-name.js';
 import { type Broker, inspect, inspectPages } from '../connect/connection.js';
 import { EARLY_ENDINGS, FAILED_RUNS, HANDED_BACK_REASON } from './interruption-effects.js';
 import { withCommandTitles } from './queued-command.js';
@@ -105,6 +106,8 @@ export interface JobEntry {
   readonly failedRunCode?: string;
   /** The job's priority. Lists omit a priority of 0. */
   readonly priority?: number | undefined;
+  /** The job's queue. Lists omit the queue `default`. */
+  readonly queue?: string;
   /** Up to 8 of its innermost unfinished steps, running ones first. */
   readonly currentSteps?: readonly CurrentStep[] | undefined;
   /** The ids of all the job's running steps. Set only in the list of running jobs. */
@@ -381,7 +384,7 @@ async function jobsOf(client: Broker, id: string): Promise<readonly JobView[]> {
 /** Builds one entry. @param jobs the jobs of one session, newest first, or a single job */
 export function entryOf(jobs: readonly JobView[]): JobEntry {
   const ops = jobs.map(opOf).reverse();
-  const { id = '', task = '', title, queue = '', session_id, session } = jobs[0] ?? {};
+  const { id = '', task = '', title, queue = DEFAULT_QUEUE, session_id, session } = jobs[0] ?? {};
   const { name, priority, steps, failed_step: failedStep, root, step_path: stepPath } = jobs[0] ?? {};
   const currentSteps = steps?.map(currentStepOf);
   const jobId = textOf(session?.labels['jobId']);
@@ -423,6 +426,7 @@ export function entryOf(jobs: readonly JobView[]): JobEntry {
     ...(FAILED_RUNS.has(closeReason) && { failedRun: true, failedRunCode: closeReason }),
     ...(jobs.some(isSuspended) && !currentSteps?.some(isWorking) && { suspended: true }),
     priority,
+    ...(queue !== DEFAULT_QUEUE && { queue }),
     currentSteps,
     failedStep: failedStep && {
       id: failedStep.id,

@@ -1,5 +1,6 @@
 /** Selects jobs by the filters that `jobs`, `wait`, `cancel`, `retry` and `priority` share. */
 import type { JobView } from '@reelhost/protocol/internal';
+import { DEFAULT_QUEUE } from '../../core/queue-name.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { count } from '../../terminal/amounts.js';
 import { printNotice } from '../../terminal/terminal.js';
@@ -25,6 +26,7 @@ import { taskKeys } from './task-names.js';
 export interface FilterFlags extends Partial<Readonly<Record<JobState, boolean>>> {
   readonly all?: boolean;
   readonly task?: readonly string[];
+  readonly queue?: readonly string[];
   readonly find?: string;
   readonly state?: readonly JobState[];
   readonly since?: Date;
@@ -36,6 +38,7 @@ export interface JobFilter {
   readonly tasks?: readonly string[] | undefined;
   /** The tasks by their exact names at the broker. Used only if `tasks` is not set. */
   readonly keys?: readonly string[] | undefined;
+  readonly queues?: readonly string[] | undefined;
   /** Text that the job's name must contain. */
   readonly find?: string | undefined;
   readonly states?: readonly JobState[] | undefined;
@@ -74,6 +77,7 @@ export function filterOf(flags: FilterFlags): JobFilter {
   const states = STATES.filter((state) => flags[state] === true || flags.state?.includes(state));
   return {
     tasks: flags.task,
+    queues: flags.queue,
     find: flags.find,
     states: states.length === 0 ? undefined : states,
     since: flags.since?.getTime(),
@@ -96,7 +100,7 @@ export function actionFilter(
     const shortForm = taken.includes('waiting') ? '--waiting' : '--failed';
     throw new CommandError(
       ExitCode.usage,
-      `give either ids of jobs or a filter: --task NAME, --find TEXT, ${shortForm} or --all`,
+      `give either ids of jobs or a filter: --task NAME, --queue NAME, --find TEXT, ${shortForm} or --all`,
     );
   }
   const wrong = filter.states?.find((state) => !taken.includes(state));
@@ -123,6 +127,12 @@ export async function selectJobs(client: Broker, filter: JobFilter, hostRuns: bo
   return { jobs, foreign: found.length - jobs.length };
 }
 
+/** Returns a test of the filter's `queues` and `find`, by which the broker does not select. */
+export function entryTest(client: Broker, { queues, find }: JobFilter): (job: JobEntry) => boolean {
+  const hasName = nameSearch(client, find);
+  return (job) => queues?.includes(job.queue ?? DEFAULT_QUEUE) !== false && hasName(job);
+}
+
 /** False for the work of a gateway or of Bencher, and for any session. */
 export function isLocal(job: JobEntry): boolean {
   return job.from === 'local' && isSingleJob(job);
@@ -136,15 +146,15 @@ export function printForeignCount(foreign: number): void {
 async function findMatches(client: Broker, filter: JobFilter, hostRuns: boolean, limit: number): Promise<JobEntry[]> {
   const { since = 0, states } = filter;
   const tasks = filter.tasks ? await taskKeys(client, filter.tasks, hostRuns) : filter.keys;
-  const hasName = nameSearch(client, filter.find);
-  const query = { limit, since, tasks, isWanted: hasName };
+  const isWanted = entryTest(client, filter);
+  const query = { limit, since, tasks, isWanted };
   if (states === undefined) return [...(await readHistory(client, query)).jobs];
   const found = new Map<string, JobEntry>();
   // Without a host, show a running job as waiting, although the journal still records it as running.
   const shownState = ({ state }: JobEntry): JobState => (state === 'running' && !hostRuns ? 'waiting' : state);
   const keep = (entries: readonly JobEntry[]): number => {
     const matches = entries.filter(
-      (job) => states.includes(shownState(job)) && tasks?.includes(job.task) !== false && hasName(job),
+      (job) => states.includes(shownState(job)) && tasks?.includes(job.task) !== false && isWanted(job),
     );
     for (const job of matches) found.set(job.id, job);
     return matches.length;

@@ -113,6 +113,8 @@ export type PartInput =
   | { readonly type: 'fellSilent' }
   /** The component is to be stopped until it is needed. */
   | { readonly type: 'idle' }
+  /** The owner has paused a component that has no process, so it is not restarted until it is needed. */
+  | { readonly type: 'paused' }
   | { readonly type: 'needed' }
   | { readonly type: 'stopRequested' };
 
@@ -181,6 +183,9 @@ export function stepPart(state: PartState, input: PartInput, now: number, policy
         state: { ...state, phase: 'stopping', isIdle: true, since: now },
         effects: [{ type: 'terminate', pid: state.pid }],
       };
+    case 'paused':
+      if (state.phase !== 'waiting' && state.phase !== 'failed') return unchanged(state);
+      return unchanged({ ...historyOf(state), hasCrashed: false, givenUpFor: undefined, phase: 'standby', since: now });
     case 'needed':
       if (!startsWhenNeeded(state)) return unchanged(state);
       return {

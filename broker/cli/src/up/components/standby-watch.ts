@@ -29,7 +29,7 @@ interface WatchDependencies {
 export class StandbyWatch {
   #client: BrokerClient | undefined;
   #runtimes: readonly RuntimeInfo[] | undefined;
-  /** The built-in executors that the broker has confirmed as idle, each identified by {@link startOf}. */
+  /** The executors that the broker has confirmed as idle, each identified by {@link startOf}. */
   #idleStarts: readonly string[] = [];
   #hasEnded = false;
   /** The holds of resident executors, by the broker's last update. */
@@ -39,11 +39,13 @@ export class StandbyWatch {
     void this.#follow(socket, deps);
   }
 
-  requestFor(part: PartView, offers: readonly Offer[]): StandbyRequest {
+  requestFor(part: PartView, offers: readonly Offer[], isPaused: boolean): StandbyRequest {
     const { executor } = part;
     if (executor === undefined || this.#runtimes === undefined) return 'stay';
     const standby = placeholderOf(executor, this.#runtimes)?.standby;
-    if (standby === 'stopping') return this.#idleStarts.includes(startOf(part)) ? 'stop' : 'stay';
+    // A paused executor runs only for a job that the broker has placed on it. It is also stopped while it still loads.
+    if (standby === 'stopping' || (isPaused && standby !== 'starting'))
+      return this.#idleStarts.includes(startOf(part)) ? 'stop' : 'stay';
     return standby === 'stopped' && !isNeededForOffers(executor, offers, this.#runtimes) ? 'stay' : 'run';
   }
 
@@ -108,8 +110,13 @@ async function confirmIdle(
   update: readonly RuntimeInfo[],
 ): Promise<string[]> {
   const isIdleIn = (runtimes: readonly (RuntimeInfo | RuntimeView)[], part: PartView): boolean =>
-    runtimes.some(({ name, standby }) => name === part.executor && standby === 'stopping');
-  const asked = parts.filter((part) => part.isOurs && part.state.phase === 'running' && isIdleIn(update, part));
+    runtimes.some(
+      ({ name, standby, paused }) =>
+        name === part.executor && (standby === 'stopping' || (standby === 'stopped' && paused === true)),
+    );
+  const asked = parts.filter(
+    (part) => (part.isOurs || !part.resident) && part.state.phase === 'running' && isIdleIn(update, part),
+  );
   if (asked.length === 0) return [];
   const { data } = await inspect(client, 'runtimes');
   return asked.filter((part) => isIdleIn(data, part)).map(startOf);

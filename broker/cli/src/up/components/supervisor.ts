@@ -41,7 +41,7 @@ export interface SupervisorDependencies extends UpOutput {
   readonly plans: () => readonly PartPlan[];
   /** Called when an executor has exited, unless it was idle. Never rejects. */
   readonly onExecutorExit: (executor: string, exit: Exit, stderr?: string) => Promise<WorkAtExit>;
-  /** Called when an idle component has exited. It may be needed again already. */
+  /** Called when a component has exited and is not started again at once. It may be needed again already, or paused. */
   readonly onStandby: () => void;
   /** Called after every change. */
   readonly onChange: () => void;
@@ -165,6 +165,12 @@ export class Supervisor {
     this.#deps.log('info', 'up.part_idle', { part: name });
     part.plan = { ...part.plan, env: { ...part.plan.env, ...env } };
     this.#input(part, { type: 'idle' });
+  }
+
+  /** Puts a paused component on standby if it has crashed, so that it is neither restarted nor reported as a problem. */
+  notePaused(name: string): void {
+    const part = this.#parts.get(name);
+    if (part?.state.phase === 'waiting' || part?.state.phase === 'failed') this.#input(part, { type: 'paused' });
   }
 
   /** Starts a component that is on standby, unless it is a resident executor, which needs a hold first. */
@@ -433,7 +439,7 @@ export class Supervisor {
     this.#input(part, { type: 'exited', ...exit, ...work });
     // Publish the status again once the process's last output has been read.
     setImmediate(() => this.#changed());
-    if (part.state.phase === 'standby') this.#deps.onStandby();
+    if (['standby', 'waiting', 'failed'].includes(part.state.phase)) this.#deps.onStandby();
     if (part.state.phase === 'waiting') {
       const pauseMs = part.state.until - clock();
       log('info', 'up.part_restarts', { part: name, pauseMs, restarts: part.state.restarts + 1 });

@@ -6,7 +6,8 @@
 import { type BrokerStatus, readBrokerStatus } from '../../client/health/broker-status.js';
 import { awaitedJobs, jobName } from '../../client/host/patience.js';
 import type { UpLog } from '../../client/state-dir/host-log.js';
-import type { PartView } from '../../config/part.js';
+import { pausedExecutorTest } from '../../client/state-dir/named-pauses.js';
+import type { PartPlan, PartView } from '../../config/part.js';
 import {
   beginHost,
   type HostEffect,
@@ -102,7 +103,14 @@ export class HostParts {
     const policy = policyOf(this.#state, this.#plan, supervisor.parts);
     this.#policyText = JSON.stringify(policy);
     broker.write(policy);
-    for (const part of parts) if (part.resident === undefined) supervisor.start(part, unstarted.includes(part.name));
+    for (const part of parts) if (part.resident === undefined) this.#startPart(part, unstarted.includes(part.name));
+  }
+
+  /** A paused executor begins on standby, so that it does not load its model. */
+  #startPart(part: PartPlan, onStandby = false): void {
+    const { stateDir, broker } = this.#plan.config;
+    const isPaused = broker.enabled && part.name.startsWith('executor ') && pausedExecutorTest(stateDir)(part.executor);
+    this.#deps.supervisor.start(part, onStandby || isPaused);
   }
 
   /** Starts those of the components that are on standby, unless they are draining. */
@@ -168,7 +176,7 @@ export class HostParts {
     const { supervisor, log, onChange } = this.#deps;
     switch (effect.type) {
       case 'start':
-        for (const part of this.#plan.parts) if (part.name === effect.name) supervisor.start(part);
+        for (const part of this.#plan.parts) if (part.name === effect.name) this.#startPart(part);
         return;
       case 'wake':
         return supervisor.wake(effect.name);

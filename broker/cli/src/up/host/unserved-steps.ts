@@ -6,7 +6,8 @@
  * cancellation and can go on.
  *
  * If the job waits for an independent job, the stop gives up waiting and interrupts the running job. The independent
- * job stays queued. This applies if it has no executor, has a later start time, or is kept queued by the stop.
+ * job stays queued. This applies if it has no executor, has a later start time, or is kept queued by the stop. There is no
+ * time limit if a named pause holds back the job or a step, because the owner has decided that it does not start.
  */
 
 import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
@@ -43,7 +44,11 @@ export class UnservedSteps {
    * cancels any step of `jobs` that has waited too long for an executor. Resolves with whether any job or step is
    * blocked in these ways, however briefly.
    */
-  async check(jobs: readonly HeldJob[], parts: readonly PartView[], { executors }: BrokerStatus): Promise<boolean> {
+  async check(
+    jobs: readonly HeldJob[],
+    parts: readonly PartView[],
+    { executors, stats }: BrokerStatus,
+  ): Promise<boolean> {
     const mayBeServed = parts.some(
       ({ executor, state }) =>
         !isGivenUp(state) && state.phase !== 'stopped' && !executors.some(({ name }) => name === executor),
@@ -57,7 +62,8 @@ export class UnservedSteps {
     for (const { jobId, task, stalled, awaitsQueue } of jobs) {
       if (stalled !== true && awaitsQueue !== true) continue;
       track(jobId);
-      if (!isOverdue(jobId, awaitsQueue === true ? BRIEF_WAIT_MS : limitMs)) continue;
+      const isPaused = stats?.pauses?.some(({ scripts }) => scripts.includes(jobId)) === true;
+      if (!isPaused && !isOverdue(jobId, awaitsQueue === true ? BRIEF_WAIT_MS : limitMs)) continue;
       this.#abandon(jobId);
       this.#log('warn', 'up.wait_abandoned', { jobId, task });
     }

@@ -44,12 +44,13 @@ function fixedSettings({ config }: HostPlan): Settings {
 }
 
 function liveSettings({
-  config: { resources, guest, restart, notify, task, idle_stop_sec, bridge },
+  config: { resources, queues, guest, restart, notify, task, idle_stop_sec, bridge },
   parts,
 }: HostPlan): Settings {
   const rules = Object.fromEntries(parts.map((part) => [part.name, part.rules]));
   return {
     resources,
+    queues,
     guest,
     restart,
     notify,

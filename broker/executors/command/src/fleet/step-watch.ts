@@ -1,6 +1,6 @@
 /**
  * Waits for the step that runs an offered task, and relays its progress. It fails the op if the step exceeds a session
- * limit, is interrupted, or waits too long.
+ * limit, is interrupted, is paused before it has begun, or waits too long.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { awakeClock } from '@reelhost/protocol/internal';
@@ -65,6 +65,7 @@ export async function awaitStep(
       // must stay blocked after the job has left this host.
       if (state === 'cancelled') continue;
       const { reason, message } = fieldsOf(waiting);
+      if (reason === 'paused') throw new TaskError('handed_back', "the host's owner has paused the task");
       const now = awakeClock.now();
       if (reason !== 'executor') servedAt = now;
       if (now > servedAt + EXECUTOR_UNAVAILABLE_MS)
