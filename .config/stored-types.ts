@@ -43,6 +43,7 @@ import type { NamedPauseFile } from '../sdk/daemon/src/contracts/named-pauses.js
 import type { WorkFolder } from '../sdk/daemon/src/contracts/work-folders.js';
 import type { EncodeRequest, EncodeResult } from '../sdk/engine/src/encode/request.js';
 import type { Note as StoredOutputsNote } from '../sdk/engine/src/encode/stored-outputs.js';
+import type { StoredOpenJobs } from '../sdk/engine/src/gateway/open-jobs.js';
 import type { Head, LogRecord } from '../sdk/engine/src/restart/log-records.js';
 import type { Entry as WorkspaceChange } from '../sdk/engine/src/workspace/journal.js';
 
@@ -111,6 +112,7 @@ export interface StoredTypes {
   'engine/op-log/head': Head;
   'engine/op-log/record': LogRecord;
   'engine/workspace-journal': WorkspaceChange;
+  'engine/open-jobs': StoredOpenJobs;
   'engine/stored-outputs': StoredOutputsNote;
 
   'executors/source-cache': SourceFacts;

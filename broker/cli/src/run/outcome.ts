@@ -1,4 +1,5 @@
 /** Reports how a job of `reelhost run` has ended. */
+import { isOperatorCancel } from '@reelhost/protocol/internal';
 import type { JobOutcome, OutcomeError } from '@reelhost/sdk';
 import { fieldsOf, isFields, listOf, numberOf, textOf } from '../core/json-fields.js';
 import { formatDuration, formatSize } from '../terminal/amounts.js';
@@ -97,7 +98,8 @@ export function printOutcome(
   }
   const { type, message, details } = outcome.error;
   const left = kept ?? (kind === 'unchecked' ? 'the partial output was kept' : 'no output was written');
-  if (outcome.state === 'cancelled') return printNotice(`${jobId.slice(0, 8)} is cancelled; ${left}`);
+  if (outcome.state === 'cancelled' && !isOperatorCancel(outcome.error))
+    return printNotice(`${jobId.slice(0, 8)} is cancelled; ${left}`);
   const log = textOf(fieldsOf(details)['stderrTail']) ?? '';
   if (type === 'ffmpeg_failed' && log !== '' && (!isLogShown || kind === 'preset')) printNotice(log.trimEnd());
   if (isStep !== true) printNotice(`reelhost: ${message}`);

@@ -16,7 +16,7 @@ import {
 } from '@reelhost/daemon/contracts/local-run';
 import { passedVariables } from '@reelhost/daemon/contracts/run-variables';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
-import { isInterruptedStep } from '@reelhost/protocol/internal';
+import { isInterruptedStep, isOperatorCancel } from '@reelhost/protocol/internal';
 import type { BrokerClient, EnqueueRequest, JobHandle } from '@reelhost/sdk';
 import { inspect, requireStateDir } from '../client/connect/connection.js';
 import type { JobOptions } from '../client/jobs/job-options.js';
@@ -75,9 +75,9 @@ async function freeChunksOfFailedDuplicates(client: BrokerClient, command: Comma
   const stateDir = requireStateDir(client);
   for (const id of jobsWithChunks(stateDir, command)) {
     const job = (await inspect(client, 'job', { id }).catch(() => undefined))?.data;
-    // An interrupted step counts as failed. So does a step that was replaced by one that has not taken the chunks.
-    if (job?.state === 'discarded' || isInterruptedStep(job?.error) || readLocalOrder(stateDir, id) === null)
-      freeChunks(stateDir, id, successor);
+    const hasFailed = job?.state === 'discarded' || isInterruptedStep(job?.error) || isOperatorCancel(job?.error);
+    // A step that was replaced by one that has not taken the chunks counts as failed too.
+    if (hasFailed || readLocalOrder(stateDir, id) === null) freeChunks(stateDir, id, successor);
   }
 }
 

@@ -11,6 +11,7 @@ import { type GatewayOrder, jobFile, type LocalRunOrder, removeLocalOrder } from
 import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { readFailureOf, readSettingsFile } from '@reelhost/daemon/fs/settings-file';
 import {
+  Cancelled,
   type EncodeOptions,
   type EncodeRequest,
   type EncodeResult,
@@ -21,7 +22,7 @@ import {
   StoreFailed,
   withCa,
 } from '@reelhost/engine';
-import { CONTACT, discardEncode, withFolderCheck } from '@reelhost/engine/internal';
+import { CONTACT, discardEncode, localJob, withFolderCheck } from '@reelhost/engine/internal';
 import { MediaError } from '@reelhost/media';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { onlyHolds } from '@reelhost/session-ops/process/work-hold';
@@ -79,7 +80,9 @@ export async function runOnFleet(fleet: FleetJob): Promise<PresetEnd> {
       await coordinator.disks.wait([workplace.folder]);
       requireOutFolder(coordinator.job.order);
     };
-    const options = { ...optionsOf(fleet, workplace), placeOutput };
+    const view = await coordinator.steps.ownView().catch(() => ({}));
+    const local = localJob(coordinator.job.context.jobId, view, workplace.folder);
+    const options = { ...optionsOf(fleet, workplace), ...local, placeOutput };
     result = await withFolderCheck(checkFolder, () => encodeWithRetries(fleet, workplace, request, options));
     outputs.record(result);
   } else {
@@ -264,6 +267,8 @@ function tokenIn(tokenFile: string): string {
 function asTaskError(cause: EngineError): TaskError {
   if (cause instanceof ProgramFailed) return failure(cause.exitCode, cause.output);
   if (cause instanceof MediaRejected && cause.cause instanceof MediaError) return presetFailure(cause.cause, '');
+  if (cause instanceof Cancelled && cause.byOperator)
+    return new TaskError(cause.code, cause.message, { final: true, details: { byOperator: true }, cause });
   // A wrong token is retryable, so that a watch does not mark every file as failed because of it.
   const retryable = PASSING.includes(cause.code) || cause.cause === UNAUTHORIZED;
   return new TaskError(cause.code, cause.message, { retryable, cause });

@@ -13,6 +13,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { jobFile, LOCAL_RUN_TASK, type LocalRunOrder, writeLocalOrder } from '@reelhost/daemon/contracts/local-run';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { EARLIER_LINES, readOutput } from '@reelhost/daemon/output/reader';
+import type { LocalJobView } from '@reelhost/engine/internal';
 import { isInterruptedStep } from '@reelhost/protocol/internal';
 import {
   BrokerClient,
@@ -114,6 +115,10 @@ export class StepJobs {
     const handle = (await this.#broker()).attach(this.job.context.jobId);
     handle.outcome.catch(() => undefined);
     yield* handle.progress();
+  }
+
+  async ownView(): Promise<LocalJobView> {
+    return (await (await this.#broker()).inspect('job', { id: this.job.context.jobId })).data as LocalJobView;
   }
 
   async hasEnded(id: string): Promise<boolean> {
