@@ -7,18 +7,7 @@
  * - Files left by a crash are removed at the next start, before the socket opens.
  * - A schedule's order is copied for each of its jobs, and is removed with the schedule.
  */
-import {
-  close,
-  closeSync,
-  copyFileSync,
-  existsSync,
-  fsyncSync,
-  linkSync,
-  openSync,
-  readdirSync,
-  rmSync,
-  statSync,
-} from 'node:fs';
+import { close, closeSync, copyFileSync, fsyncSync, linkSync, openSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   hasOrdersFolder,
@@ -27,15 +16,15 @@ import {
   orderFile,
   ordersFolder,
 } from '@reelhost/daemon/contracts/command-order';
-import { jobFile, removeLocalOrder } from '@reelhost/daemon/contracts/local-run';
 import { readClaims } from '@reelhost/daemon/contracts/order-claims';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { flushFolderSync } from '@reelhost/daemon/platform/flush';
-import { hasCommandOrder, LOCAL_RUN_TASK, SCHEDULE_ORDER_PREFIX, scheduleOrderId } from '@reelhost/protocol/internal';
-import type { Engine, StoredState } from '../core/index.js';
+import { hasCommandOrder, SCHEDULE_ORDER_PREFIX, scheduleOrderId } from '@reelhost/protocol/internal';
+import { DEFAULT_SETTINGS, type Engine, type StoredState } from '../core/index.js';
 import type { MaintenanceTask } from '../guards/housekeeping.js';
 import type { Journal } from '../journal/journal.js';
-import { forgetEncode, removeToken, sweepEncodes } from './encode-orders.js';
+import { forgetEncode, removeEncode, removeToken, sweepEncodes } from './encode-orders.js';
+import { migrateEncodeLogs } from './old-encode-logs.js';
 
 const PRIVATE_FILES: readonly OrderFile[] = ['env', 'stdin'];
 const LARGE_BYTES = 16 * 1_048_576;
@@ -50,7 +39,7 @@ export class CommandOrders implements MaintenanceTask {
 
   constructor(
     private readonly stateDir: string,
-    private readonly journal: Pick<Journal, 'missingAmong' | 'succeededAmong'>,
+    private readonly journal: Pick<Journal, 'findJob' | 'missingAmong' | 'succeededAmong'>,
     private readonly log: Logger,
     /** Returns the core's state, which includes jobs and schedules that are not in the journal yet. */
     private readonly view: () => Pick<Engine['view'], 'jobs' | 'schedules'>,
@@ -91,9 +80,9 @@ export class CommandOrders implements MaintenanceTask {
   }
 
   /** Removes a job's order. @throws a file system error, in which case the job must stay in the journal */
-  forget(jobId: string, task?: string): void {
+  forget(jobId: string): void {
     if (hasCommandOrder(jobId)) this.#remove(jobId, ORDER_FILES);
-    else if (task === LOCAL_RUN_TASK) forgetEncode(this.stateDir, jobId);
+    else forgetEncode(this.stateDir, jobId);
   }
 
   /**
@@ -101,10 +90,7 @@ export class CommandOrders implements MaintenanceTask {
    * leftover order cannot run, because the journal still records the job's id as used.
    */
   remove(jobId: string): void {
-    this.#attempt(() => {
-      this.forget(jobId);
-      if (existsSync(jobFile(this.stateDir, jobId, 'json'))) removeLocalOrder(this.stateDir, jobId);
-    });
+    this.#attempt(() => (hasCommandOrder(jobId) ? this.forget(jobId) : removeEncode(this.stateDir, jobId)));
   }
 
   /**
@@ -112,7 +98,7 @@ export class CommandOrders implements MaintenanceTask {
    * the journal's jobs and schedules as `stored`.
    */
   sweep(stored?: Pick<StoredState, 'jobs' | 'schedules'>): void {
-    if (stored !== undefined) this.#attempt(() => sweepEncodes(this.stateDir, this.journal, stored));
+    if (stored !== undefined) this.#tidyEncodes(stored);
     if (!hasOrdersFolder(this.stateDir)) return;
     this.#attempt(() => {
       // A submitting process creates a claim file before it writes an order, and keeps it until the job is in the
@@ -143,6 +129,13 @@ export class CommandOrders implements MaintenanceTask {
       if (dead.length > 0) this.sweep();
       for (const claim of dead) claim.release();
     });
+  }
+
+  #tidyEncodes(stored: Pick<StoredState, 'jobs'>): void {
+    this.#attempt(() => sweepEncodes(this.stateDir, this.journal, stored));
+    migrateEncodeLogs(this.stateDir, this.journal, DEFAULT_SETTINGS.hostReserveBytes).catch((error: Error) =>
+      this.log.warn({ event: 'output.upkeep_failed', reason: error.message }),
+    );
   }
 
   #unneeded(files: readonly StoredFile[]): StoredFile[] {

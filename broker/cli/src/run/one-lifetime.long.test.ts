@@ -85,4 +85,14 @@ describe.runIf(requires('system-ffmpeg'))('an encode', { timeout: 180_000 }, () 
     await until(() => !filesOf(again).includes(`${again}.token`));
     expect(await user.run('rerun', again)).toMatchObject(refusal('token is not kept'));
   });
+
+  it('loses its order and its output when retention forgets it', async () => {
+    const old = await idOf(...measure(1));
+    await user.ok('stop', '--wait');
+    user.write('home/config/config.toml', '[broker]\nargs = ["--limit", "retain_jobs=1"]\n');
+    await idOf(...measure(2));
+    await until(() => filesOf(old).length === 0 && !existsSync(path(`home/state/output/${old}`)), {
+      timeoutMs: 90_000,
+    });
+  });
 });
