@@ -120,7 +120,7 @@ function declareRerun(maker: CommandMaker): void {
   maker
     .hostCommand(
       'rerun',
-      'Run finished commands and tasks again as new jobs, also after a success.',
+      'Run finished commands, encodes and tasks again as new jobs.',
       '  $ reelhost rerun c4915e20 --follow\n  $ reelhost rerun c4915e20 --env RATE=0.01',
     )
     .argument('<id...>', 'job ids, or prefixes of them')
