@@ -125,7 +125,6 @@ export interface SessionView {
 export interface RuntimeView {
   /** The executor's name in the host's policy, if it has one. */
   readonly name?: string;
-  readonly named?: boolean;
   readonly runtime_id: string;
   readonly mode: Exclude<ConnectionMode, 'client'>;
   readonly software: string | null;
