@@ -13,11 +13,19 @@ import { systemProgram } from '../platform/system-folders.js';
 
 /** A tool reaches the target through its descriptor, so nobody can swap the target for a link. */
 const TARGET = '/proc/self/fd/3';
-/** The number of the system call `getxattr`. */
+/** The number of the system call `getxattr`. That of `listxattr` is higher by 3. */
 const GETXATTR: Partial<Record<NodeJS.Architecture, number>> = { x64: 191, arm64: 8, riscv64: 8, loong64: 8 };
-/** Succeeds if `getxattr` fails for each file with ENODATA or ENOTSUP. */
-const HAS_NO_ACL =
-  '$call = shift; $name = "system.posix_acl_access"; for (@ARGV) { syscall($call, $_, $name, 0, 0) < 0 && ($! == 61 || $! == 95) or exit 1 }';
+/** Prints a letter of {@link Attributes} for each path on its input. 61 is ENODATA, and 95 is ENOTSUP. */
+const LIST_ATTRIBUTES = `$call = shift; $name = "system.posix_acl_access"; $/ = "\\0";
+while (<STDIN>) {
+  chomp;
+  $hasNoAcl = syscall($call, $_, $name, 0, 0) < 0 && ($! == 61 || $! == 95);
+  $size = syscall($call + 3, $_, 0, 0);
+  print !$hasNoAcl ? "a" : $size == 0 || $size < 0 && $! == 95 ? "n" : "o";
+}`;
+
+/** A file's extended attributes: `n` for none, `o` for others than an ACL, and `a` if it may have an ACL. */
+type Attributes = 'n' | 'o' | 'a';
 
 let isGnuCp = false;
 
@@ -38,13 +46,13 @@ export async function copyAcl(
 ): Promise<'copied' | 'none' | 'failed'> {
   if (process.platform !== 'linux') return 'none';
   const succeeds = async (name: string, ...args: string[]): Promise<boolean> =>
-    (await outputOf(name, args, target)) !== undefined;
+    (await outputOf(name, args, { target })) !== undefined;
   if (isSameGroup) {
-    isGnuCp ||= (await outputOf('cp', ['--version'], target))?.includes('GNU coreutils') === true;
+    isGnuCp ||= (await outputOf('cp', ['--version'], {}))?.includes('GNU coreutils') === true;
     if (isGnuCp && (await succeeds('cp', '--attributes-only', '--preserve=mode,xattr', source.path, TARGET)))
       return 'copied';
   }
-  const entries = (await outputOf('getfacl', ['-cnEp', source.path], target))?.trim().split('\n');
+  const entries = (await outputOf('getfacl', ['-cnEp', source.path], {}))?.trim().split('\n');
   if (entries !== undefined) {
     // Linux ignores an ACL whose mask is empty.
     const hasAcl = entries.length > 3 && (isSameGroup || (source.mode & 0o070) !== 0);
@@ -52,9 +60,24 @@ export async function copyAcl(
     if (await succeeds('setfacl', `--set=${hasAcl ? wanted.join(',') : 'u::rw,g::-,o::-'}`, TARGET))
       return hasAcl ? 'copied' : 'none';
   }
-  const call = GETXATTR[process.arch];
-  const isPlain = call !== undefined && (await succeeds('perl', '-e', HAS_NO_ACL, String(call), source.path, TARGET));
-  return isPlain ? 'none' : 'failed';
+  return (await attributesOf([source.path, TARGET], target)).includes('a') ? 'failed' : 'none';
+}
+
+/**
+ * Finds those of `names` that have no extended attribute, and so no ACL, in any of `folders`. They need no
+ * {@link copyAcl}. One process answers for all of them. Without Perl it finds none.
+ * @param folders real paths, to which a name is appended
+ */
+export async function withoutAttributes(folders: readonly string[], names: readonly string[]): Promise<Set<string>> {
+  const found = await attributesOf(names.flatMap((name) => folders.map((folder) => folder + name)));
+  return new Set(names.filter((_, at) => folders.every((_, next) => found[at * folders.length + next] === 'n')));
+}
+
+async function attributesOf(paths: readonly string[], target?: FileHandle): Promise<Attributes[]> {
+  const call = process.platform === 'linux' ? GETXATTR[process.arch] : undefined;
+  const args = ['-e', LIST_ATTRIBUTES, String(call)];
+  const letters = call === undefined ? '' : await outputOf('perl', args, { target, input: paths.join('\0') });
+  return paths.map((_, at) => (letters?.[at] ?? 'a') as Attributes);
 }
 
 /**
@@ -70,11 +93,17 @@ function forOtherGroup(entries: readonly string[], gid: number): string[] {
 }
 
 /** Runs a system tool with `target` open as {@link TARGET}. @returns undefined if the tool is missing or fails */
-async function outputOf(name: string, args: readonly string[], target: FileHandle): Promise<string | undefined> {
+async function outputOf(
+  name: string,
+  args: readonly string[],
+  { target, input }: { target?: FileHandle | undefined; input?: string },
+): Promise<string | undefined> {
   const program = systemProgram(name);
   if (program === undefined) return undefined;
   try {
-    const child = spawn(program, args, { env: {}, stdio: ['ignore', 'pipe', 'ignore', target.fd] });
+    const child = spawn(program, args, { env: {}, stdio: ['pipe', 'pipe', 'ignore', target?.fd ?? 'ignore'] });
+    // A tool that ends without reading its input tells the outcome by its exit code.
+    child.stdin?.on('error', () => undefined).end(input);
     const [[code], output] = await Promise.all([once(child, 'close'), child.stdout && text(child.stdout)]);
     return code === 0 ? (output ?? '') : undefined;
   } catch {

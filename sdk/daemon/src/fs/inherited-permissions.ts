@@ -7,31 +7,38 @@ import { type FileHandle, open, realpath, stat } from 'node:fs/promises';
 import { copyAcl } from './acl.js';
 import { throwIfDiskError } from './disk-errors.js';
 
+export interface InheritOptions {
+  /** Changes the mode that the file gets. */
+  readonly adapt?: (mode: number) => number;
+  /** Set if `withoutAttributes` has found both files, which saves a process. */
+  readonly hasNoAttributes?: boolean;
+}
+
 /**
  * Gives `file` the owner, group, mode and ACL of the file `replaced`, but no set-ID bit. It does nothing unless
  * `replaced` is a regular file or a link to one.
- * @param adapt changes the mode that `file` gets
  * @returns false if `file` could not get all of them: only root can give a file away, and some disks refuse all changes
  * @throws a disk error
  */
 export async function inheritPermissions(
   file: string | FileHandle,
   replaced: string,
-  adapt = (mode: number): number => mode,
+  options: InheritOptions = {},
 ): Promise<boolean> {
   if (typeof file === 'string') {
     // Follow no link, because in a shared folder another user could have replaced the file with one.
     const handle = await open(file, constants.O_RDONLY | constants.O_NOFOLLOW);
-    return await inheritPermissions(handle, replaced, adapt).finally(() => handle.close());
+    return await inheritPermissions(handle, replaced, options).finally(() => handle.close());
   }
   const path = await realpath(replaced).catch(throwIfDiskError);
   const old = path === undefined ? undefined : await stat(path).catch(throwIfDiskError);
   if (path === undefined || old?.isFile() !== true) return true;
+  const { adapt = (mode) => mode, hasNoAttributes } = options;
   const wanted = adapt(old.mode & 0o777);
   await file.chmod(0o600).catch(throwIfDiskError);
   await file.chown(-1, old.gid).catch(() => undefined);
   const isSameGroup = (await file.stat()).gid === old.gid;
-  const acl = await copyAcl({ path, gid: old.gid, mode: old.mode }, file, isSameGroup);
+  const acl = hasNoAttributes ? 'none' : await copyAcl({ path, gid: old.gid, mode: old.mode }, file, isSameGroup);
   const mode = acl === 'failed' ? wanted & 0o700 : acl === 'none' && !isSameGroup ? forOtherGroup(wanted) : wanted;
   // Change only a mode that differs, because a server may rewrite an NFSv4 ACL at any `chmod`.
   if (((await file.stat()).mode & 0o7777) !== mode) await file.chmod(mode).catch(throwIfDiskError);

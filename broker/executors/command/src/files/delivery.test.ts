@@ -1,5 +1,6 @@
 /** What a sender does with the names and sizes that a runner claims. */
 import { execFileSync } from 'node:child_process';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import {
   chmodSync,
   mkdirSync,
@@ -87,6 +88,27 @@ test.runIf(requires('program:setfacl')).each([
   const acl = execFileSync('getfacl', ['-cnEp', file], { encoding: 'utf8' }).trim().replaceAll('\n', ' ');
   expect([readFileSync(file, 'utf8'), acl]).toEqual(['new', expected]);
 });
+
+test.runIf(requires('program:setfacl', 'perl'))(
+  "only a replaced file with an ACL, its own or its folder's, needs processes of its own",
+  async () => {
+    const { dir, delivery } = await prepared();
+    const staging = await delivery.open();
+    const names = Array.from({ length: 30 }, (_, at) => `a ${at}\n.png`);
+    for (const name of names) {
+      writeFileSync(`${dir}/done/${name}`, 'old', { mode: 0o640 });
+      writeFileSync(`${staging}/${name}`, 'new');
+    }
+    execFileSync('setfacl', ['-m', 'u:4321:r', `${dir}/done/${names[7]}`, `${staging}/${names[20]}`]);
+    const acls = () => execFileSync('getfacl', ['-n', ...names], { cwd: `${dir}/done`, encoding: 'utf8' });
+    const [before, onSpawn] = [acls(), vi.fn()];
+    subscribe('child_process', onSpawn);
+    await delivery.commit().finally(() => unsubscribe('child_process', onSpawn));
+    expect([acls(), readFileSync(`${dir}/done/${names[7]}`, 'utf8')]).toEqual([before, 'new']);
+    expect(onSpawn.mock.calls.length).toBeGreaterThan(0);
+    expect(onSpawn.mock.calls.length).toBeLessThan(10);
+  },
+);
 
 test("the sender's umask decides the mode of a new output, but not of one that replaces a file", async () => {
   const { dir } = await prepared();

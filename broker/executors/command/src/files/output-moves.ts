@@ -4,7 +4,8 @@
  * many files.
  */
 import type { Stats } from 'node:fs';
-import { chmod, lstat, readdir } from 'node:fs/promises';
+import { chmod, lstat, readdir, realpath } from 'node:fs/promises';
+import { withoutAttributes } from '@reelhost/daemon/fs/acl';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { replaceFile } from '@reelhost/daemon/fs/file-replacement';
 import { inheritPermissions } from '@reelhost/daemon/fs/inherited-permissions';
@@ -14,7 +15,7 @@ import { decideReplacement, type ExistingFile, type ReplaceRules, replacingMode 
 import type { InputSet } from './input-guard.js';
 import type { ReplacedFiles } from './replaced-files.js';
 
-/** Several files get their permissions at once, because each needs a process. */
+/** Several files get their permissions at once, because each may need a process. */
 const FILES_AT_ONCE = 8;
 
 /** Paths to the staging folder (`from`) and to the folder of `out` (`to`). */
@@ -71,11 +72,15 @@ export class OutputMoves {
   }
 
   async #inheritPermissions(moves: readonly Move[]): Promise<void> {
+    if (moves.length === 0) return;
     const { from, to } = this.places;
+    const names = moves.map(({ name }) => name);
+    const plain = await withoutAttributes([await realpath(from), await realpath(to)], names);
     const inherit = async ({ name, ownMode = 0o666 }: Move): Promise<boolean> => {
       // Make the output readable for its owner, who must open it.
       if ((ownMode & 0o400) === 0) await chmod(from + name, 0o600).catch(throwIfDiskError);
-      return await inheritPermissions(from + name, to + name, (mode) => replacingMode(ownMode, mode));
+      const adapt = (mode: number): number => replacingMode(ownMode, mode);
+      return await inheritPermissions(from + name, to + name, { adapt, hasNoAttributes: plain.has(name) });
     };
     for (let at = 0; at < moves.length; at += FILES_AT_ONCE) {
       const results = await Promise.allSettled(moves.slice(at, at + FILES_AT_ONCE).map(inherit));
