@@ -72,13 +72,13 @@ async function replaceAll(cp: string, missing: string[], user = '0:0') {
     ...missing.map((name) => `mount --bind /dev/null /usr/bin/${name}`),
   ];
   const script = `${mounts.join('; ')}; ${as(user)} ./node replace.js ${Object.keys(FILES).join(' ')}`;
-  execFileSync('unshare', ['--mount', 'sh', '-ec', script], { cwd: dir });
+  const said = execFileSync('unshare', ['--mount', 'sh', '-ec', `${script} 2>&1`], { cwd: dir, encoding: 'utf8' });
   return before.map((file) => {
     const path = `${dir}/${file.name}/old`;
     expect([readFileSync(path, 'utf8'), statSync(path).mode & 0o7000]).toEqual(['new', 0]);
     const after = accessTo(`${dir}/${file.name}`);
     expect(file.before.rights, file.name).toEqual(expect.arrayContaining(after.rights));
-    return { ...file, after };
+    return { ...file, after, said };
   });
 }
 
@@ -102,9 +102,10 @@ describe.runIf(requires('root', 'mount', ...TOOLS))('a file that replaces anothe
     },
   );
 
-  test('is private on a host without any tool', async () => {
-    for (const { name, after } of await replaceAll('busybox', ['getfacl', 'setfacl', 'perl']))
-      expect(after.rights, name).toEqual(['']);
+  test('is private on a host without any tool, with one warning', async () => {
+    const files = await replaceAll('busybox', ['getfacl', 'setfacl', 'perl']);
+    for (const { name, after } of files) expect(after.rights, name).toEqual(['']);
+    expect(files[0].said.match(/only its owner can use .*install the package acl/g)).toHaveLength(1);
   });
 
   test('keeps all rights if another member of its group replaces it', async () => {

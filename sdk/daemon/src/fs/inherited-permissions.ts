@@ -7,6 +7,8 @@ import { type FileHandle, open, realpath, stat } from 'node:fs/promises';
 import { copyAcl } from './acl.js';
 import { throwIfDiskError } from './disk-errors.js';
 
+let hasWarned = false;
+
 export interface InheritOptions {
   /** Changes the mode that the file gets. */
   readonly adapt?: (mode: number) => number;
@@ -40,6 +42,11 @@ export async function inheritPermissions(
   const isSameGroup = (await file.stat()).gid === old.gid;
   const acl = hasNoAttributes ? 'none' : await copyAcl({ path, gid: old.gid, mode: old.mode }, file, isSameGroup);
   const mode = acl === 'failed' ? wanted & 0o700 : acl === 'none' && !isSameGroup ? forOtherGroup(wanted) : wanted;
+  if (acl === 'failed' && mode !== wanted && !hasWarned) {
+    hasWarned = true;
+    const problem = `only its owner can use the new ${path}, because the ACL of a replaced file could not be read or copied`;
+    process.emitWarning(`${problem}; if getfacl or setfacl is missing, install the package acl`);
+  }
   // Change only a mode that differs, because a server may rewrite an NFSv4 ACL at any `chmod`.
   if (((await file.stat()).mode & 0o7777) !== mode) await file.chmod(mode).catch(throwIfDiskError);
   // This also removes the file capabilities that cp has copied.
