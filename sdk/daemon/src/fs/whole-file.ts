@@ -1,5 +1,5 @@
 /**
- * Writes a file atomically and durably. docs/reference/durability.md lists every file, and says which need no flush.
+ * Writes a file atomically and durably. docs/stored-formats.md lists every file, and says which need no flush.
  */
 import { linkSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
