@@ -6,6 +6,7 @@
 import { hostname } from 'node:os';
 import { isLoopback } from '@reelhost/daemon/net/loopback';
 import { parseStoreEntry } from '@reelhost/daemon/net/store-rule';
+import { requireCurrentUp } from '../client/connect/connection.js';
 import { refuseOldHost } from '../client/health/broker-status.js';
 import { patienceOf } from '../client/host/patience.js';
 import { askUp } from '../client/host/requests.js';
@@ -135,7 +136,7 @@ function readStore(text: string): string {
 }
 
 async function start({ places, say }: JoinRequest, { platform }: Joined, isChanged: boolean): Promise<number> {
-  const { stateDir, file } = await readConfig(places);
+  const { stateDir, file, bridge } = await readConfig(places);
   const { up: running, troubles } = await readHostStatus({ stateDir });
   if (running?.alive !== true || running.config === LOCAL_HOST) {
     say('Starting the host. Ctrl-C stops it; "reelhost service install" keeps it running.');
@@ -143,6 +144,8 @@ async function start({ places, say }: JoinRequest, { platform }: Joined, isChang
   }
   const host = await runningUp({ stateDir });
   await refuseOldHost(host.socket);
+  if (bridge?.gateway?.startsWith('ws:') === true && !bridge.insecure_dev)
+    requireCurrentUp(stateDir, 'a gateway without TLS');
   if (!isChanged && troubles.some(({ code }) => code === 'bridge_revoked')) {
     // Restart the bridge, because it waits minutes before reconnecting once the gateway has revoked its device. A
     // reload would not restart it, since the configuration is unchanged.

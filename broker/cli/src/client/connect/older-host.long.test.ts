@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer, connect as dial } from 'node:net';
 import { join } from 'node:path';
-import { requires, Tmux } from '@reelhost/fixtures/harness';
+import { requires, Scope, TestFleet, Tmux } from '@reelhost/fixtures/harness';
 import { expect, onTestFinished, vi } from 'vitest';
 import { eventually, test } from '../../../tests/owner.js';
 import { PREVIOUS_RELEASE, version } from '../../version.js';
@@ -144,6 +144,16 @@ test('a new feature needs both the broker and `up` of this release', async ({ ow
   await withoutStatusFields(owner, 'version');
   expect(() => requireCurrentRelease(current, '--new')).toThrow(refusal);
 });
+
+test('join asks for a restart, because the previous `up` cannot reload a gateway without TLS', async ({ owner }) => {
+  const scope = new Scope();
+  onTestFinished(() => scope.close());
+  const [fleet] = await Promise.all([TestFleet.start(scope), owner.up(CONFIG)]);
+  const { joinCode } = (await fleet.call('POST', '/invitations', {})).body;
+  const joinGateway = () => owner.spawn('env', 'REELHOST_SANDBOX=auto', 'reelhost', 'join', fleet.url, joinCode).ended;
+  await withoutStatusFields(owner, 'version');
+  expect(await joinGateway()).toMatchObject({ code: 4, err: expect.stringContaining('restart the host') });
+}, 180_000);
 
 test("another maker's broker, which reports no version, is not taken for an old host", async ({ owner }) => {
   const tay = createServer((peer) =>
