@@ -91,8 +91,9 @@ async function leaveConfigured(config: UpConfig, bridge: Bridge, options: LeaveO
   const deviceId = bridge.device_id ?? null;
   return await whileDrained(config.stateDir, bridge.drain_limit_sec, async () => {
     const removal = device === undefined ? 'not_supported' : await remove(device, options);
-    removeGateway(hostPaths(options));
+    const stores = removeGateway(hostPaths(options), config);
     say(options, `Removed [bridge] from ${config.file}; the previous file is ${config.file}.old.`);
+    if (stores.length > 0) say(options, `Removed the gateway's store ${stores.join(', ')} from allow_stores.`);
     if (device === undefined && deviceId !== null) {
       say(
         options,

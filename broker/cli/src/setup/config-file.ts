@@ -8,6 +8,7 @@ import { dirname } from 'node:path';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 import { readFailureOf, readOwnedSettings, readSettingsFile } from '@reelhost/daemon/fs/settings-file';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
+import { isLoopback } from '@reelhost/daemon/net/loopback';
 import { parse } from 'smol-toml';
 import { checkConfig, readConfig, type UpConfig } from '../config/config.js';
 import { IDLE_STOP_SEC, LOCAL_HOST_CONFIG } from '../config/local-host-config.js';
@@ -122,12 +123,24 @@ function defaultsFor(text: string): Values {
   return hasOnlySettings(bridge) && !Object.hasOwn(bridge as object, 'standby') ? { standby: true } : {};
 }
 
-/** Removes `[bridge]` from a valid file, and keeps the old file beside it. */
-export function removeGateway(paths: HostPaths): void {
+/**
+ * Removes `[bridge]` from a valid file, and keeps the old file beside it. A gateway on loopback also loses its own port
+ * in `allow_stores`, or the jobs of the next gateway could reach that port.
+ * @returns the removed entries of `allow_stores`
+ */
+export function removeGateway(paths: HostPaths, { bridge, allow_stores: stores }: UpConfig): string[] {
   const old = readOldConfig(paths.config);
-  const text = withoutTable(asMeant(old), 'bridge');
-  checkConfig(text, paths);
+  const gateway = URL.parse(bridge?.gateway ?? '');
+  const own = stores.filter((entry) => {
+    const store = URL.parse(entry);
+    const isPlain = gateway?.protocol === 'ws:' && store?.protocol === 'http:';
+    return isPlain && isLoopback(store.hostname) && store.port === gateway.port;
+  });
+  let text = withoutTable(asMeant(old), 'bridge');
+  const others = checkConfig(text, paths).allow_stores.filter((entry) => !own.includes(entry));
+  if (own.length > 0) text = withTopKey(text, 'allow_stores', others);
   save(paths.config, text, old);
+  return own;
 }
 
 async function refuseUnstartable(config: UpConfig): Promise<void> {
