@@ -76,10 +76,13 @@ export class OutputMoves {
     const { from, to } = this.places;
     const names = moves.map(({ name }) => name);
     const plain = await withoutAttributes([await realpath(from), await realpath(to)], names);
-    const inherit = async ({ name, ownMode = 0o666 }: Move): Promise<boolean> => {
+    const inherit = async ({ name, existing, ownMode = 0o666 }: Move): Promise<boolean> => {
+      const adapt = (mode: number): number => replacingMode(ownMode, mode);
+      const { uid, gid, mode } = await lstat(from + name);
+      const isAlike = uid === existing?.uid && gid === existing.gid && (mode & 0o7777) === adapt(existing.mode & 0o777);
+      if (isAlike && plain.has(name)) return true;
       // Make the output readable for its owner, who must open it.
       if ((ownMode & 0o400) === 0) await chmod(from + name, 0o600).catch(throwIfDiskError);
-      const adapt = (mode: number): number => replacingMode(ownMode, mode);
       return await inheritPermissions(from + name, to + name, { adapt, hasNoAttributes: plain.has(name) });
     };
     for (let at = 0; at < moves.length; at += FILES_AT_ONCE) {
