@@ -8,8 +8,11 @@ import { dial, urlPerHost } from './postgres-connection.js';
 import { parameterProblem, parametersOf } from './postgres-url.js';
 
 const CERTIFICATE_FIX = 'name its CA in the URL: ?sslmode=verify-full&sslrootcert=FILE';
+const PASSWORD_FIX = 'put the password in PGPASSFILE or PGPASSWORD';
+/** `pg` gives this error no code. */
+const NO_PASSWORD = /client password must be/;
 const FIX_BY_CODE: Readonly<Record<string, string>> = {
-  '28P01': 'put the password in PGPASSFILE or PGPASSWORD',
+  '28P01': PASSWORD_FIX,
   '3D000': 'create it with createdb',
   '3F000': 'an administrator must run: GRANT USAGE, CREATE ON SCHEMA name TO user',
   '42501':
@@ -44,6 +47,7 @@ export async function checkPostgres(url: string, schema: string | undefined): Pr
   } catch (cause) {
     const { message } = cause as Error;
     if (!SETUP_FAULT.test(message)) throw classify(cause);
+    if (NO_PASSWORD.test(message)) throw new Error(`PostgreSQL asks for a password; ${PASSWORD_FIX}`, { cause });
     const fix = /certificate/i.test(message) ? `; ${CERTIFICATE_FIX}` : fixFor(cause);
     throw new Error(`PostgreSQL: ${message}${fix}`, { cause });
   } finally {
