@@ -1,7 +1,6 @@
 /** Implements `reelhost health`, which answers probes by its exit code: 0 healthy, 3 not running, 4 not healthy. */
 
 import type { Trouble } from '../client/health/trouble.js';
-import { isOtherUsersHost, OWNER_ONLY } from '../client/state-dir/member-view.js';
 import type { PathOptions } from '../config/paths.js';
 import { ExitCode } from '../exit-codes.js';
 import { print, printJson, printNotice } from '../terminal/terminal.js';
@@ -26,8 +25,7 @@ export async function health(options: PathOptions & { live?: boolean; json?: boo
   const code =
     found.state === 'not_running' ? ExitCode.notRunning : troubles.length > 0 ? ExitCode.unhealthy : ExitCode.done;
   const mode = options.live === true ? 'live' : 'ready';
-  const warnings: readonly Trouble[] =
-    options.live === true ? [] : [...found.warnings, ...(isOtherUsersHost(found.stateDir) ? [OWNER_ONLY] : [])];
+  const warnings: readonly Trouble[] = options.live === true ? [] : found.warnings;
   if (options.json !== true) for (const { message } of warnings) printNotice(`warning: ${message}`);
   if (options.json === true)
     printJson({

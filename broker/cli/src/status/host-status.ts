@@ -21,6 +21,7 @@ import { unlessInJob } from '../client/health/setup-warnings.js';
 import type { Trouble } from '../client/health/trouble.js';
 import { locateHost } from '../client/host/locate-host.js';
 import { type BridgeName, type BridgeStatus, readBridgeStatus } from '../client/state-dir/bridge-status.js';
+import { memberWarnings } from '../client/state-dir/member-view.js';
 import { readUpStatus, type UpStatus } from '../client/state-dir/status-file.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { fieldsOf, isFields, numberOf, textOf } from '../core/json-fields.js';
@@ -118,6 +119,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     ...modelWarnings(bridge),
     ...offerWarnings(offers, expectedExecutors(up, broker)),
     ...sourceCacheWarnings(sourceCache),
+    ...(broker.answers ? memberWarnings(stateDir, publicSocket) : []),
   ];
   const rules = readGuest(stateDir);
   const guest = rules && { rules: rules.rules, keepsAwake: rules.keepsAwake, awakeRefusal: rules.awakeRefusal ?? null };

@@ -10,7 +10,7 @@ it.each([
   const failed = Array.from({ length: total }, (_, at) => ({ id: `${at}`, task: 't', queue: 'q', completed_at: 5 }));
   const inspect = async (_, { state }) => ({ data: state === 'failed' ? failed : [], nextCursor: null });
   const activity = await readActivity({ inspect }, 1, { awaited_tasks: [] });
-  expect(jobLines({ broker: { activity }, bridge: {}, bencher: {} }, {}).at(-1)).toContain(` ${text}`);
+  expect(jobLines({ broker: { activity }, bridge: {}, bencher: {}, warnings: [] }, {}).at(-1)).toContain(` ${text}`);
 });
 
 const colors = colorsFor({}, false);
@@ -28,6 +28,7 @@ const host = {
     stats: { journal: { jobs: { available: 2_000 } }, space: { free_bytes: 2 ** 36 } },
   },
   work: { isOpen: true },
+  warnings: [],
   bridge: { alive: true, freeSlots: 0, slots: 2, jobs: [{ jobId: 'c3', jobType: 'video.compile', name: 'Trailer' }] },
   bencher: {},
 };

@@ -5,7 +5,7 @@ import { MAX_COUNTED } from '../client/jobs/history.js';
 import { continuationLines, describePauseLimits, limitedBy } from '../client/jobs/interruption-effects.js';
 import { ID_SHOWN, type IdFormat, shortId } from '../client/jobs/job-ids.js';
 import { envNamesOf, markedName, stepName } from '../client/jobs/job-names.js';
-import { isOtherUsersHost, OWNER_ONLY } from '../client/state-dir/member-view.js';
+import { OWNER_ONLY } from '../client/state-dir/member-view.js';
 import { stepText } from '../jobs/job-text.js';
 import { count, formatBytes, formatMoment } from '../terminal/amounts.js';
 import { cellsOf, padCells } from '../terminal/cells.js';
@@ -36,7 +36,7 @@ export function jobLines(host: HostStatus, colors: Colors, columns = lineWidth()
   const lines = runningLines(host, colors, columns);
   const waiting = waitingCount(broker);
   const free = broker.stats?.space?.free_bytes ?? null;
-  const isMember = isOtherUsersHost(host.stateDir);
+  const isMember = host.warnings.some(({ code }) => code === OWNER_ONLY);
   const idle = isMember ? 'no job of yours is running' : 'no job is running';
   const facts = [
     ...(lines.length === 0 ? [idle] : []),
@@ -48,7 +48,7 @@ export function jobLines(host: HostStatus, colors: Colors, columns = lineWidth()
   const withHint = `  ${facts} (reelhost jobs --failed)`;
   const limits = pauseLimitLines(host).map((line) => colors.yellow(`  ${line}`));
   const summary = failedToday > 0 && withHint.length <= columns ? withHint : `  ${facts}`;
-  return ['', ...lines, ...limits, summary, ...(isMember ? [colors.dim(`  ${OWNER_ONLY.message}`)] : [])];
+  return ['', ...lines, ...limits, summary];
 }
 
 /** How long each of the gateway's jobs can wait for the end of the pause, the most urgent first. */

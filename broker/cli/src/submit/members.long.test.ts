@@ -30,7 +30,7 @@ test.runIf(requires('linux', 'root', 'program:perl'))(
     const [socket, config] = [join(dir, 'srv/tay.sock'), join(dir, 'config.toml')];
     for (const [name, uid, mode] of [
       ['srv', OWNER, 0o2750],
-      ...[OWNER, ANN, BOB].map((uid) => [`${uid}`, uid, 0o755]),
+      ...[OWNER, ANN, BOB, 0].map((uid) => [`${uid}`, uid, 0o755]),
     ]) {
       mkdirSync(join(dir, name));
       chownSync(join(dir, name), uid, TEAM);
@@ -43,7 +43,7 @@ test.runIf(requires('linux', 'root', 'program:perl'))(
       const host = uid === OWNER ? { REELHOST_CONFIG: config } : { TAY_SOCKET_PATH: socket };
       return { uid, gid: TEAM, cwd, env: { PATH: process.env.PATH, HOME: cwd, REELHOST_HOME: cwd, ...host } };
     };
-    const [owner, ann, bob] = [OWNER, ANN, BOB].map(
+    const [owner, ann, bob, root] = [OWNER, ANN, BOB, 0].map(
       (uid) =>
         (...args) =>
           new Promise((resolve) => {
@@ -97,8 +97,11 @@ test.runIf(requires('linux', 'root', 'program:perl'))(
     expect(status).toContain("only the host's owner can see");
     expect(status).toContain('no job of yours is running');
     expect(status).not.toMatch(/EACCES|sleep|nightly/);
+    expect(JSON.parse((await ann('status', '--json')).out).warnings).toMatchObject([{ code: 'owner_only' }]);
     for (const flags of [[], ['--live']])
       await eventually(async () => expect(await ann('health', ...flags)).toMatchObject({ code: 0, out: 'ok' }));
+    expect((await root('status')).out).toMatch(/owner can see other users' private jobs.*no job of yours/s);
+    expect((await ann('stop')).err).toContain("only the host's owner can do this");
     expect((await owner('status')).out).not.toContain("only the host's owner");
 
     // The step of a member's job is the owner's, because the owner's script has submitted it.
