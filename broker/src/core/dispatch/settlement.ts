@@ -5,6 +5,7 @@
  * execution that still runs then keeps its slot.
  */
 
+import { backoffMs } from '@reelhost/daemon/backoff';
 import { BROKER_FAILURES, type BrokerFailure, partsQueue } from '@reelhost/protocol';
 import { hasCommandOrder, LOCAL_RUN_TASK } from '@reelhost/protocol/internal';
 import { isPrivate } from '../jobs/access.js';
@@ -278,7 +279,7 @@ function failureOf(end: Transition): string | null {
  * Jitter adds up to a quarter, and the total is at most 60 s.
  */
 function retryDelay(core: Core, attempt: number): number {
-  const delay = Math.min(60_000, 1000 * 2 ** Math.min(attempt - 1, 6));
+  const delay = backoffMs({ firstMs: 1000, maxMs: 60_000 }, attempt - 1);
   return delay + core.entropy.upTo(Math.min(Math.floor(delay / 4), 60_000 - delay));
 }
 
