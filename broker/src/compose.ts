@@ -40,6 +40,7 @@ import { canLookUpPeers, PeerLookups } from './socket/peer-lookups.js';
 import { connectionLimit, PRIVATE_MODE, SocketServer } from './socket/server.js';
 import { AddressNote } from './state/address-note.js';
 import { CommandOrders } from './state/command-orders.js';
+import { migrateEncodeLogs } from './state/old-encode-logs.js';
 import { OutputStore } from './state/output-store.js';
 import { SessionDirectories } from './state/session-directories.js';
 import { SpaceReserve } from './state/space-reserve.js';
@@ -173,8 +174,8 @@ export async function serveLocked(
   const journalGuard = new JournalGuard(opened, degradation, log, onBroken);
   const { retainHours, retainJobs, retainMib } = settings;
   const kept = { maxAgeMs: retainHours * 3_600_000, maxJobs: retainJobs, maxBytes: retainMib * 1_048_576 };
-  const forget = (id: string): void => {
-    orders.forget(id);
+  const forget = (id: string, task: string): void => {
+    orders.forget(id, task);
     output.changed(id);
   };
   const evictions = new EvictionLog(log);
@@ -218,6 +219,9 @@ export async function serveLocked(
     // Remove unused order files before `restore`, which starts the deadline for executors to reconnect, because the
     // removal can be slow. Pass the journal's state, because the core is still empty.
     orders.sweep(opened.state);
+    migrateEncodeLogs(stateDirectory, journal, hostReserveBytes).catch((error: Error) =>
+      log.warn({ event: 'output.upkeep_failed', reason: error.message }),
+    );
     try {
       // The time that executors have to reconnect begins here, so the rest of the start must not wait for a flush.
       engine.restore(opened.state, options.borrow, now());

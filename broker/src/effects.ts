@@ -92,7 +92,7 @@ export class Effects {
       case 'closeOrder':
         return this.parts.orders?.close(effect.jobId);
       case 'removeJobFiles':
-        this.parts.orders?.remove(effect.jobId);
+        this.parts.orders?.remove(effect.jobId, effect.task);
         return this.parts.output?.remove(effect.jobId);
       case 'log':
         this.parts.log[effect.level]({ event: effect.event, ...effect.fields });

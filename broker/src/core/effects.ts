@@ -54,8 +54,8 @@ export type Effect =
    * stored request (order) of a schedule, removes that whole request.
    */
   | { readonly kind: 'closeOrder'; readonly jobId: string }
-  /** Removes the output and the command files of a job that `remove` has dropped. */
-  | { readonly kind: 'removeJobFiles'; readonly jobId: string }
+  /** Removes the output and the order of a job that `remove` has dropped. */
+  | { readonly kind: 'removeJobFiles'; readonly jobId: string; readonly task: string }
   /** Turns pinned sources into copies and reports `sessionUnpinned`. */
   | { readonly kind: 'unpinSession'; readonly sessionId: string; readonly jobId: string }
   /** Removes the directory and reports `directoryRemoved`. */

@@ -29,6 +29,8 @@ export interface MaintenanceHost {
   onVacuumed(): void;
 }
 
+type FinishedJob = { readonly seq: number; readonly id: string; readonly task: string };
+
 const SLICE_MS = 8;
 const BATCH = 64;
 /** How many jobs' arguments one statement deletes. The number is small, because each job can have megabytes of them. */
@@ -50,7 +52,7 @@ export class Maintenance {
     private readonly database: Database,
     private readonly retention: Retention,
     private readonly jobCounts = new JobCounts(database),
-    private readonly onForgotten: (jobId: string) => void = () => undefined,
+    private readonly onForgotten: (jobId: string, task: string) => void = () => undefined,
     private readonly host?: MaintenanceHost,
   ) {
     this.#sql = statementsOf(database);
@@ -116,10 +118,10 @@ export class Maintenance {
     const removed: Counted[] = [];
     this.database
       .transaction((): void => {
-        for (const { seq, id } of jobs) {
+        for (const { seq, id, task } of jobs) {
           removed.push(deleteJob(this.#sql, seq) as Counted);
           this.#sql('DELETE FROM steps WHERE root = ?').run(id);
-          this.onForgotten(id);
+          this.onForgotten(id, task);
         }
       })
       .immediate();
@@ -131,16 +133,16 @@ export class Maintenance {
    * Selects a batch of removable finished jobs that sort before `before`. It skips dependencies of other jobs, steps of
    * a stored job, jobs of open sessions, and jobs whose outcome has yet to be sent.
    */
-  #finished(before: EndKey, oldest: number): { seq: number; id: string }[] {
-    const text = `SELECT seq, jobs.id
+  #finished(before: EndKey, oldest: number): FinishedJob[] {
+    const text = `SELECT seq, jobs.id, jobs.task
       FROM (SELECT seq FROM outcomes WHERE (completed_at, state, seq) < (?, ?, ?) ORDER BY completed_at LIMIT ?)
       CROSS JOIN jobs USING (seq)
       WHERE NOT EXISTS (SELECT 1 FROM dependencies WHERE parent = jobs.id)
       AND NOT EXISTS (SELECT 1 FROM steps WHERE job = jobs.id)
       AND ${IS_OUTSIDE_OPEN_SESSIONS}`;
     const pending = this.host?.owedOutcomes;
-    const jobs: { seq: number; id: string }[] = [];
-    for (const job of this.#sql(text).iterate(...before, oldest) as Iterable<{ seq: number; id: string }>)
+    const jobs: FinishedJob[] = [];
+    for (const job of this.#sql(text).iterate(...before, oldest) as Iterable<FinishedJob>)
       if (pending?.has(job.id) !== true && jobs.push(job) === BATCH) break;
     return jobs;
   }

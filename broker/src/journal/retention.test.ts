@@ -24,8 +24,11 @@ test('each forgotten job is reported, and stays if its files cannot be removed',
   expect(() => maintain(refuse)).toThrow('read-only');
   expect(kept()).toEqual([true, true]);
   const forgotten = [];
-  maintain((id) => forgotten.push(id));
-  expect([forgotten, kept()]).toEqual([[jobs[0].id], [false, true]]);
+  maintain((id, task) => forgotten.push(id, task));
+  expect([forgotten, kept()]).toEqual([
+    [jobs[0].id, jobs[0].definition.task],
+    [false, true],
+  ]);
   journal.close();
 });
 

@@ -2,10 +2,11 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { orderFile, ordersFolder } from '@reelhost/daemon/contracts/command-order';
+import { listJobFiles, writeLocalOrder } from '@reelhost/daemon/contracts/local-run';
 import { claimJob, openClaims, readClaims } from '@reelhost/daemon/contracts/order-claims';
 import { createLog } from '@reelhost/daemon/log/daemon-log';
 import { Scope } from '@reelhost/fixtures/harness';
-import { ORDER_MARK, scheduleOrderArgs } from '@reelhost/protocol/internal';
+import { LOCAL_RUN_TASK, ORDER_MARK, scheduleOrderArgs } from '@reelhost/protocol/internal';
 import { afterEach, expect, test, vi } from 'vitest';
 import { finishedJob, recordsOf } from '../../tests/journal-rows.js';
 import { Journal } from '../journal/journal.js';
@@ -93,6 +94,16 @@ test('variables and input go with the success of a job, and the command when the
   expect(left()).toEqual(['command']);
   orders.forget(JOB);
   expect(left()).toEqual([]);
+});
+
+test.each(['forget', 'remove'])("%s recognises an encode by its job's task", async (method) => {
+  const { dir, orders } = await folderWith(JOB);
+  const id = 'a'.repeat(32);
+  writeLocalOrder(dir, id, { schema: 'reelhost.run/1', argv: [] });
+  orders[method](id, 'other');
+  expect(listJobFiles(dir)).toHaveLength(1);
+  orders[method](id, LOCAL_RUN_TASK);
+  expect(listJobFiles(dir)).toEqual([]);
 });
 
 test("a firing's copy outlives the order of its schedule, even if it is made twice", async () => {

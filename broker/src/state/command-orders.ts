@@ -16,15 +16,15 @@ import {
   orderFile,
   ordersFolder,
 } from '@reelhost/daemon/contracts/command-order';
+import { removeLocalOrder } from '@reelhost/daemon/contracts/local-run';
 import { readClaims } from '@reelhost/daemon/contracts/order-claims';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { flushFolderSync } from '@reelhost/daemon/platform/flush';
-import { hasCommandOrder, SCHEDULE_ORDER_PREFIX, scheduleOrderId } from '@reelhost/protocol/internal';
-import { DEFAULT_SETTINGS, type Engine, type StoredState } from '../core/index.js';
+import { hasCommandOrder, LOCAL_RUN_TASK, SCHEDULE_ORDER_PREFIX, scheduleOrderId } from '@reelhost/protocol/internal';
+import type { Engine, StoredState } from '../core/index.js';
 import type { MaintenanceTask } from '../guards/housekeeping.js';
 import type { Journal } from '../journal/journal.js';
-import { forgetEncode, removeEncode, removeToken, sweepEncodes } from './encode-orders.js';
-import { migrateEncodeLogs } from './old-encode-logs.js';
+import { forgetEncode, removeToken, sweepEncodes } from './encode-orders.js';
 
 const PRIVATE_FILES: readonly OrderFile[] = ['env', 'stdin'];
 const LARGE_BYTES = 16 * 1_048_576;
@@ -39,7 +39,7 @@ export class CommandOrders implements MaintenanceTask {
 
   constructor(
     private readonly stateDir: string,
-    private readonly journal: Pick<Journal, 'findJob' | 'missingAmong' | 'succeededAmong'>,
+    private readonly journal: Pick<Journal, 'missingAmong' | 'succeededAmong'>,
     private readonly log: Logger,
     /** Returns the core's state, which includes jobs and schedules that are not in the journal yet. */
     private readonly view: () => Pick<Engine['view'], 'jobs' | 'schedules'>,
@@ -80,17 +80,20 @@ export class CommandOrders implements MaintenanceTask {
   }
 
   /** Removes a job's order. @throws a file system error, in which case the job must stay in the journal */
-  forget(jobId: string): void {
+  forget(jobId: string, task: string): void {
     if (hasCommandOrder(jobId)) this.#remove(jobId, ORDER_FILES);
-    else forgetEncode(this.stateDir, jobId);
+    else if (task === LOCAL_RUN_TASK) forgetEncode(this.stateDir, jobId);
   }
 
   /**
    * Removes a job's order after a `remove` request. A failure is only logged, and {@link sweep} tries again. The
    * leftover order cannot run, because the journal still records the job's id as used.
    */
-  remove(jobId: string): void {
-    this.#attempt(() => (hasCommandOrder(jobId) ? this.forget(jobId) : removeEncode(this.stateDir, jobId)));
+  remove(jobId: string, task: string): void {
+    this.#attempt(() => {
+      if (hasCommandOrder(jobId)) this.#remove(jobId, ORDER_FILES);
+      else if (task === LOCAL_RUN_TASK) removeLocalOrder(this.stateDir, jobId);
+    });
   }
 
   /**
@@ -98,7 +101,7 @@ export class CommandOrders implements MaintenanceTask {
    * the journal's jobs and schedules as `stored`.
    */
   sweep(stored?: Pick<StoredState, 'jobs' | 'schedules'>): void {
-    if (stored !== undefined) this.#tidyEncodes(stored);
+    if (stored !== undefined) this.#attempt(() => sweepEncodes(this.stateDir, this.journal, stored));
     if (!hasOrdersFolder(this.stateDir)) return;
     this.#attempt(() => {
       // A submitting process creates a claim file before it writes an order, and keeps it until the job is in the
@@ -129,13 +132,6 @@ export class CommandOrders implements MaintenanceTask {
       if (dead.length > 0) this.sweep();
       for (const claim of dead) claim.release();
     });
-  }
-
-  #tidyEncodes(stored: Pick<StoredState, 'jobs'>): void {
-    this.#attempt(() => sweepEncodes(this.stateDir, this.journal, stored));
-    migrateEncodeLogs(this.stateDir, this.journal, DEFAULT_SETTINGS.hostReserveBytes).catch((error: Error) =>
-      this.log.warn({ event: 'output.upkeep_failed', reason: error.message }),
-    );
   }
 
   #unneeded(files: readonly StoredFile[]): StoredFile[] {

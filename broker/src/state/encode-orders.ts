@@ -2,7 +2,7 @@
  * Removes the files of encodes in `orders/`, each together with its job. A stored token goes as soon as its job has
  * succeeded. The fingerprints of a watched encode's outputs outlast `remove`, and go with the job's tombstone.
  */
-import { existsSync, lstatSync, rmSync } from 'node:fs';
+import { lstatSync, rmSync } from 'node:fs';
 import { jobFile, listJobFiles, removeLocalOrder } from '@reelhost/daemon/contracts/local-run';
 import { removeOutputMarks } from '@reelhost/daemon/contracts/output-marks';
 import { LOCAL_RUN_TASK } from '@reelhost/protocol/internal';
@@ -19,15 +19,10 @@ export function removeToken(stateDir: string, jobId: string): void {
   rmSync(jobFile(stateDir, jobId, 'token'), { force: true });
 }
 
-/** Removes the job's order, if it is an encode. */
-export function removeEncode(stateDir: string, jobId: string): void {
-  if (existsSync(jobFile(stateDir, jobId, 'json'))) removeLocalOrder(stateDir, jobId);
-}
-
-/** Like {@link removeEncode}, for a job or a tombstone that retention forgets. */
+/** Removes the files of a job or a tombstone that retention forgets. */
 export function forgetEncode(stateDir: string, jobId: string): void {
-  removeEncode(stateDir, jobId);
-  if (existsSync(jobFile(stateDir, jobId, 'marks'))) removeOutputMarks(stateDir, jobId);
+  removeLocalOrder(stateDir, jobId);
+  removeOutputMarks(stateDir, jobId);
 }
 
 /** Removes what a crash, a killed submitter or an earlier release has left. Call it at the broker's start. */

@@ -13,5 +13,5 @@ export function tombstoneJob(core: Core, job: Job): void {
   flushOutcome(core, job.id);
   core.recent.delete(job.id);
   core.records.tombstones.push(job.id);
-  core.effects.push({ kind: 'removeJobFiles', jobId: job.id });
+  core.effects.push({ kind: 'removeJobFiles', jobId: job.id, task: job.definition.task });
 }
