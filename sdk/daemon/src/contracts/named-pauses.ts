@@ -4,7 +4,6 @@
  * without deleting its successor. The host's pause is in another file, so an earlier release never takes a named pause
  * for that of the host.
  */
-import { randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeWhole } from '../fs/whole-file.js';
@@ -53,7 +52,7 @@ export function writeNamedPause(stateDir: string, target: PauseTarget, termsOf: 
   const terms = termsOf(earlier.findLast((pause) => endOf(stateDir, pause) !== undefined) ?? {});
   const { kind, name } = target;
   const pause: NamedPauseFile = { schema: SCHEMA, kind, name, ...terms, requestedAt: new Date().toISOString() };
-  writeWhole(join(stateDir, `${NAMED_PAUSE_PREFIX}${randomUUID()}.json`), `${JSON.stringify(pause)}\n`);
+  writeWhole(join(stateDir, `${NAMED_PAUSE_PREFIX}${crypto.randomUUID()}.json`), `${JSON.stringify(pause)}\n`);
   remove(stateDir, earlier);
 }
 
