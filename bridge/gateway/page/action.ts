@@ -19,7 +19,7 @@ export interface Action {
 export function useAction(name: string): Action {
   const isDown = useContext(IsDown);
   const [isBusy, setBusy] = useState(false);
-  const [error, setError] = useState<Refused>();
+  const [error, setError] = useState<{ text: string; isOutage: boolean }>();
   useEffect(() => {
     if (!isDown) setError(undefined);
   }, [isDown]);
@@ -33,8 +33,11 @@ export function useAction(name: string): Action {
     setBusy(true);
     setError(undefined);
     send()
-      .catch(setError)
+      // The text is composed here, because `name` may change meanwhile, as from Pause to Resume.
+      .catch(({ isOutage, isTimeout, message }: Refused) =>
+        setError({ text: `${name} ${isTimeout ? 'may have' : 'has'} failed: ${message}.`, isOutage }),
+      )
       .finally(() => setBusy(false));
   };
-  return { isBusy, problem: error === undefined ? '' : `${name} has failed: ${error.message}.`, run };
+  return { isBusy, problem: error?.text ?? '', run };
 }

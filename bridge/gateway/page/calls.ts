@@ -20,6 +20,11 @@ export class Refused extends Error {
   get isOutage(): boolean {
     return [0, 502, 503, 504].includes(this.status);
   }
+
+  /** Whether we or a proxy have stopped waiting. A stalled gateway still carries the request out when it wakes. */
+  get isTimeout(): boolean {
+    return this.status === 504 || this.code === 'TimeoutError';
+  }
 }
 
 /** Sends a request that changes something at the gateway. @throws {Refused} */
@@ -41,8 +46,9 @@ export async function checkLogin(): Promise<Refused | undefined> {
 }
 
 async function call(path: string, init: RequestInit = {}): Promise<Response> {
-  const response = await fetch(`page/${path}`, { ...init, signal: AbortSignal.timeout(SILENT_MS) }).catch(() => {
-    throw new Refused(0, 'the gateway does not answer');
+  const signal = AbortSignal.timeout(SILENT_MS);
+  const response = await fetch(`page/${path}`, { ...init, signal }).catch(({ name }: Error) => {
+    throw new Refused(0, 'the gateway does not answer', name);
   });
   if (response.ok) return response;
   const { message, error } = (await response.json().catch(() => ({}))) as { message?: string; error?: string };

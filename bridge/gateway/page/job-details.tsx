@@ -42,12 +42,13 @@ export function JobName({ job }: { job: Named }): JSX.Element {
 }
 
 export function CancelJob({ job, disabled }: { job: Named; disabled: boolean }): JSX.Element {
+  const chunk = membershipOf(job) ? ' If it is a chunk, its whole encode stops, but keeps its finished chunks.' : '';
   return (
     <Act
       call={['DELETE', `api/jobs/${encodeURIComponent(job.id)}?by=operator`]}
       name="Cancel"
       about={titleOf(job)}
-      question="The job ends, and its unpublished output is removed."
+      question={`The job ends, and its unpublished output is removed.${chunk}`}
       disabled={disabled}
     />
   );

@@ -192,21 +192,24 @@ function Since({ at, now }: { at: string | null; now: number }): JSX.Element | n
 
 function Problems({ machine, now }: { machine: Machine; now: number }): JSX.Element {
   const { key, name, kind, tasks, offersNothing, sharedKeyAt } = machine;
-  const quarantines = [{ name: undefined, quarantine: machine.quarantine }, ...tasks];
+  const quarantines = [
+    { of: '', quarantine: machine.quarantine },
+    ...tasks.map((task) => ({ of: ` of ${task.name}`, quarantine: task.quarantine })),
+  ];
   return (
     <>
       {quarantines.map(
-        ({ name: task, quarantine }) =>
+        ({ of, quarantine }) =>
           quarantine !== null && (
             <>
               <p class="bad">
                 {count(quarantine.failures, 'job')}
-                {task === undefined ? '' : ` of ${task}`} failed in a row. <b>{quarantine.code}</b> {quarantine.message}
+                {of} failed in a row. <b>{quarantine.code}</b> {quarantine.message}
               </p>
               <p class="soft">
                 {Date.parse(quarantine.until) > now
-                  ? `Gets a test job in ${timeLeft(quarantine.until, now)}.`
-                  : 'Gets one job at a time until one succeeds.'}
+                  ? `Gets a test job${of} in ${timeLeft(quarantine.until, now)}.`
+                  : `Gets one job${of} at a time until one succeeds.`}
               </p>
             </>
           ),
