@@ -1,11 +1,10 @@
 /** Recognises a member of a shared socket, who can reach the broker but cannot read the host's status files. */
 import { accessSync, constants, statSync } from 'node:fs';
-import type { Trouble } from '../health/trouble.js';
 
 export const OWNER_ONLY = 'owner_only';
 
 /** Says what a member cannot see. Root can read the status files, but is a member of another user's shared socket. */
-export function memberWarnings(stateDir: string, socket: string): Trouble[] {
+export function memberWarnings(stateDir: string, socket: string): { code: string; message: string; fix: null }[] {
   const files = isOtherUsersHost(stateDir) ? 'its bridges, watches, pauses and restarts, and ' : '';
   if (files === '' && !isOtherUsersSharedSocket(socket)) return [];
   return [{ code: OWNER_ONLY, message: `only the host's owner can see ${files}other users' private jobs`, fix: null }];
