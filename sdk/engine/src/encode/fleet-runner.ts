@@ -10,8 +10,9 @@ import { replaceFile } from '@reelhost/daemon/fs/file-replacement';
 import { inheritPermissions } from '@reelhost/daemon/fs/inherited-permissions';
 import { flushFolder } from '@reelhost/daemon/platform/flush';
 import { makeFolder } from '../files/local-files.js';
+import { localJobIn } from '../session/local-job.js';
 import { FleetChunkRunner } from './chunk-runner.js';
-import { clearGroup, type Fleet } from './job-group.js';
+import { clearGroup, FIRST_ANSWER_WITHIN_MS, type Fleet } from './job-group.js';
 import { type LocalTools, localTools, ToolMissing } from './local-tools.js';
 import type { EncodeOptions, EncodeResult } from './request.js';
 import type { StoredOutputs } from './stored-outputs.js';
@@ -99,7 +100,12 @@ export class FleetRunner implements EncodeRunner<EncodeResult> {
     const earlier = await readFile(file, 'utf8').catch(() => '');
     const group = this.options.group ?? (earlier || randomUUID());
     if (group === earlier) return group;
-    if (earlier !== '') await clearGroup(this.fleet, { ...this.options, group: earlier });
+    if (earlier !== '') {
+      // End the known jobs first, or the cancels of `clearGroup` would later be taken for the operator's.
+      const retryOptions = { until: Date.now() + FIRST_ANSWER_WITHIN_MS, signal: this.options.signal };
+      await localJobIn(this.options).openJobs.settle(this.fleet.api, retryOptions);
+      await clearGroup(this.fleet, { ...this.options, group: earlier });
+    }
     await writeFile(file, group, { flush: true });
     return group;
   }

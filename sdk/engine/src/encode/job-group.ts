@@ -44,7 +44,7 @@ export interface GroupOptions extends Omit<WorkOptions, 'executionId' | 'onResta
   readonly onUnmet?: (requirements: string, missing?: readonly { list: string; name: string }[]) => void;
 }
 
-const FIRST_ANSWER_WITHIN_MS = 600_000;
+export const FIRST_ANSWER_WITHIN_MS = 600_000;
 const MAX_TITLE_LENGTH = 200;
 const MAX_TRIES = 8;
 const MAX_KILLS = 3;

@@ -70,12 +70,14 @@ export class OpenJobs {
 
   /** Ends the jobs that were left behind. @throws Cancelled if the operator has cancelled one, GatewayAway, Refused */
   async settle(api: GatewayApi, retryOptions: RetryOptions): Promise<void> {
+    let isCancelled = false;
     for (const id of [...this.#left]) {
       const { status, body } = await api.call('GET', `/jobs/${id}`, undefined, retryOptions);
-      if (this.#isOperators(id, body)) throw operatorCancel();
-      if (status !== 200 || isOver(body)) this.#set(id, undefined);
+      if (this.#isOperators(id, body)) isCancelled = true;
+      else if (status !== 200 || isOver(body)) this.#set(id, undefined);
       else await this.end(api, id, retryOptions, 'sender');
     }
+    if (isCancelled) throw operatorCancel();
   }
 
   /** Without a request of ours, every cancel is the operator's. After one, only the gateway's record can tell. */

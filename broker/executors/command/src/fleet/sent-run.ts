@@ -52,7 +52,7 @@ interface Run {
   readonly request: TaskRequest;
   readonly delivery: Delivery | undefined;
   readonly output: SentOutput;
-  readonly local: ReturnType<typeof localJob>;
+  readonly local: Awaited<ReturnType<typeof localJob>>;
 }
 
 /** @throws TaskError */
@@ -95,9 +95,8 @@ async function sendAndDeliver(
   try {
     await delivery?.prepare();
     const stateDir = stateDirOf(job.terms);
-    // Go on if the broker is down, because it may have stopped just after it started this job.
-    const view = await viewOf(task.socket, job.jobId).catch(() => ({}));
-    const local = localJob(job.jobId, view, stateDir && jobFolder(outputDirOf(stateDir), job.jobId));
+    const folderOf = (id: string): string | undefined => stateDir && jobFolder(outputDirOf(stateDir), id);
+    const local = await localJob(job.jobId, (id) => viewOf(task.socket, id), folderOf);
     const sent = await task.sender.send(remoteRunOf({ task, files, request, delivery, output, local }), job);
     const reply = out === undefined ? sent : withRealName(sent, outNameOf(out));
     output.write(reply);

@@ -80,8 +80,11 @@ export async function runOnFleet(fleet: FleetJob): Promise<PresetEnd> {
       await coordinator.disks.wait([workplace.folder]);
       requireOutFolder(coordinator.job.order);
     };
-    const view = await coordinator.steps.ownView().catch(() => ({}));
-    const local = localJob(coordinator.job.context.jobId, view, workplace.folder);
+    const local = await localJob(
+      coordinator.job.context.jobId,
+      (id) => coordinator.steps.viewOf(id),
+      () => workplace.folder,
+    );
     const options = { ...optionsOf(fleet, workplace), ...local, placeOutput };
     result = await withFolderCheck(checkFolder, () => encodeWithRetries(fleet, workplace, request, options));
     outputs.record(result);

@@ -117,8 +117,8 @@ export class StepJobs {
     yield* handle.progress();
   }
 
-  async ownView(): Promise<LocalJobView> {
-    return (await (await this.#broker()).inspect('job', { id: this.job.context.jobId })).data as LocalJobView;
+  async viewOf(id: string): Promise<LocalJobView> {
+    return (await (await this.#broker()).inspect('job', { id })).data as LocalJobView;
   }
 
   async hasEnded(id: string): Promise<boolean> {
