@@ -85,7 +85,7 @@ export class OutputFollower {
 
   /** @param hint the text at the end of the progress line */
   constructor(
-    private readonly stateDir: string,
+    readonly stateDir: string,
     private readonly job: OutputJob,
     hint: string,
   ) {

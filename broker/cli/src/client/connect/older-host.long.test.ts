@@ -1,6 +1,6 @@
 /** After an upgrade, the new command meets the old host until that restarts. A proxy makes the host report a version. */
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, connect as dial } from 'node:net';
 import { join } from 'node:path';
 import { requires, Scope, TestFleet, Tmux } from '@reelhost/fixtures/harness';
@@ -143,6 +143,20 @@ test('a new feature needs both the broker and `up` of this release', async ({ ow
   expect(await owner.status()).toMatchObject({ work: { isOpen: true }, pauses: [] });
   await withoutStatusFields(owner, 'version');
   expect(() => requireCurrentRelease(current, '--new')).toThrow(refusal);
+});
+
+test("follow asks for a restart if only the previous release's file has a job's whole log", async ({ owner }) => {
+  await owner.up(CONFIG);
+  // A result holds only a part of this output, as it does of a long log of ffmpeg.
+  const id = await owner.ok('submit', '--', 'seq', '100000');
+  await owner.ok('wait', id);
+  const { stateDir } = owner.places;
+  rmSync(join(stateDir, 'output', id), { recursive: true });
+  await withoutStatusFields(owner, 'version');
+  expect(await owner.run('follow', id)).toMatchObject({ code: 1, err: expect.stringContaining('is incomplete') });
+  mkdirSync(join(stateDir, 'orders'), { recursive: true });
+  writeFileSync(join(stateDir, 'orders', `${id}.log`), '');
+  expect(await owner.run('follow', id)).toMatchObject({ code: 4, err: expect.stringContaining('restart the host') });
 });
 
 test('join asks for a restart, because the previous `up` cannot reload a gateway without TLS', async ({ owner }) => {
