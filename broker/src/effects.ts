@@ -92,8 +92,11 @@ export class Effects {
       case 'closeOrder':
         return this.parts.orders?.close(effect.jobId);
       case 'removeJobFiles':
-        this.parts.orders?.remove(effect.jobId, effect.task);
-        return this.parts.output?.remove(effect.jobId);
+        for (const jobId of [...(this.parts.orders?.endedParts(effect.jobId, effect.task) ?? []), effect.jobId]) {
+          this.parts.orders?.remove(jobId, effect.task);
+          this.parts.output?.remove(jobId);
+        }
+        return undefined;
       case 'log':
         this.parts.log[effect.level]({ event: effect.event, ...effect.fields });
         return undefined;

@@ -16,7 +16,7 @@ import {
   orderFile,
   ordersFolder,
 } from '@reelhost/daemon/contracts/command-order';
-import { removeLocalOrder } from '@reelhost/daemon/contracts/local-run';
+import { listParts, removeLocalOrder } from '@reelhost/daemon/contracts/local-run';
 import { readClaims } from '@reelhost/daemon/contracts/order-claims';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { flushFolderSync } from '@reelhost/daemon/platform/flush';
@@ -83,6 +83,18 @@ export class CommandOrders implements MaintenanceTask {
   forget(jobId: string, task: string): void {
     if (hasCommandOrder(jobId)) this.#remove(jobId, ORDER_FILES);
     else if (task === LOCAL_RUN_TASK) forgetEncode(this.stateDir, jobId);
+  }
+
+  /**
+   * Lists the parts whose files go when an encode is removed. An unfinished part is left out, because the job that has
+   * taken over the chunks may be waiting for it.
+   */
+  endedParts(jobId: string, task: string): string[] {
+    let parts: string[] = [];
+    this.#attempt(() => {
+      if (task === LOCAL_RUN_TASK) parts = listParts(this.stateDir, jobId);
+    });
+    return parts.filter((id) => !this.view().jobs.has(id));
   }
 
   /**

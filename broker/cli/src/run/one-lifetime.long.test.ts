@@ -86,6 +86,19 @@ describe.runIf(requires('system-ffmpeg'))('an encode', { timeout: 180_000 }, () 
     expect(await user.run('rerun', again)).toMatchObject(refusal('token is not kept'));
   });
 
+  it('takes the orders and logs of its parts with it when it is removed', async () => {
+    await user.spawn('ffmpeg', ...'-f lavfi -i testsrc2=s=64x48:r=10:d=2 -g 10 long.mp4'.split(' ')).ended;
+    const stored = () =>
+      ['orders', 'output']
+        .flatMap((name) => (existsSync(path(`home/state/${name}`)) ? readdirSync(path(`home/state/${name}`)) : []))
+        .filter((name) => !name.endsWith('.removed'));
+    const before = stored();
+    const { out } = await user.run(...'run --json --chunk 1s -- -i long.mp4 -c:v libx264 chunked.mp4'.split(' '));
+    expect(JSON.parse(out)).toMatchObject({ state: 'done', chunks: 2 });
+    await user.ok('remove', JSON.parse(out).id);
+    await until(() => stored().every((name) => before.includes(name)));
+  });
+
   it('loses its order and its output when retention forgets it', async () => {
     const old = await idOf(...measure(1));
     await user.ok('stop', '--wait');

@@ -7,7 +7,7 @@
  * broker's socket. The broker removes the order with its job.
  */
 
-import { type BigIntStats, existsSync, lstatSync, readdirSync, rmSync } from 'node:fs';
+import { type BigIntStats, existsSync, lstatSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { isForeign } from '@reelhost/protocol';
 import { readOwnedFile } from '../fs/owned-file.js';
@@ -199,6 +199,12 @@ export function removeLocalOrder(stateDir: string, jobId: string): void {
   const lists = order === null ? [] : pipedLists(order, stateDir, jobId);
   for (const path of [...lists, ...JOB_FILES.map((kind) => jobFile(stateDir, jobId, kind))])
     rmSync(path, { force: true });
+}
+
+/** Returns the ids of the parts that a chunked encode has submitted, in all its runs. */
+export function listParts(stateDir: string, jobId: string): string[] {
+  const list = jobFile(stateDir, jobId, 'steps');
+  return existsSync(list) ? [...new Set(readFileSync(list, 'utf8').match(/^[0-9a-f]{32}$/gm))] : [];
 }
 
 /** Returns the stored copies of the concat lists that the job's command has read from pipes. */

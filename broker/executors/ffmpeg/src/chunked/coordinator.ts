@@ -126,7 +126,6 @@ export class Coordinator {
   async discard(): Promise<void> {
     await this.steps.cancelAll();
     await removeChunks(this.job.stateDir, this.job.context.jobId);
-    this.steps.forget();
     this.#isOpen = false;
   }
 

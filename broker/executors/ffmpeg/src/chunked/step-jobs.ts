@@ -8,9 +8,15 @@
  * belongs to an earlier job or attempt.
  */
 import { createHash } from 'node:crypto';
-import { appendFileSync, existsSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { appendFileSync, rmSync, statSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { jobFile, LOCAL_RUN_TASK, type LocalRunOrder, writeLocalOrder } from '@reelhost/daemon/contracts/local-run';
+import {
+  jobFile,
+  LOCAL_RUN_TASK,
+  type LocalRunOrder,
+  listParts,
+  writeLocalOrder,
+} from '@reelhost/daemon/contracts/local-run';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { EARLIER_LINES, readOutput } from '@reelhost/daemon/output/reader';
 import type { LocalJobView } from '@reelhost/engine/internal';
@@ -58,15 +64,12 @@ export function digest(value: unknown): string {
 /** The parts of one job. */
 export class StepJobs {
   #client: Promise<BrokerClient> | undefined;
-  readonly #list: string;
 
   constructor(
     private readonly job: LocalJob,
     private readonly reporter: Reporter,
     private readonly onQueued: () => void,
-  ) {
-    this.#list = jobFile(job.stateDir, job.context.jobId, 'steps');
-  }
+  ) {}
 
   /**
    * Runs one part, whose output is the last word of its argv.
@@ -152,24 +155,15 @@ export class StepJobs {
 
   /** Cancels the parts of this and earlier runs. */
   async cancelAll(): Promise<void> {
-    for (const id of this.#ids().reverse()) {
+    for (const id of listParts(this.job.stateDir, this.job.context.jobId).reverse()) {
       const client = await this.#broker();
       // Ignore errors, because the broker refuses to cancel a part that has ended.
       if (client.isConnected) await client.cancel(id, { waitMs: CANCEL_WITHIN_MS }).catch(() => undefined);
     }
   }
 
-  /** Empties the list of parts. */
-  forget(): void {
-    rmSync(this.#list, { force: true });
-  }
-
   async close(): Promise<void> {
     await (await this.#client?.catch(() => undefined))?.close();
-  }
-
-  #ids(): string[] {
-    return existsSync(this.#list) ? [...new Set(readFileSync(this.#list, 'utf8').match(/^[0-9a-f]{32}$/gm))] : [];
   }
 
   #broker(): Promise<BrokerClient> {
@@ -188,7 +182,7 @@ export class StepJobs {
     const { stateDir, context } = this.job;
     const client = await this.#broker();
     signal.throwIfAborted();
-    appendFileSync(this.#list, `${id}\n`, { mode: 0o600 });
+    appendFileSync(jobFile(stateDir, context.jobId, 'steps'), `${id}\n`, { mode: 0o600 });
     writeLocalOrder(stateDir, id, order);
     const args = { title: `a step of job ${context.jobId.slice(0, 8)}`, attempt: context.attempt ?? 1 };
     for (;;) {
