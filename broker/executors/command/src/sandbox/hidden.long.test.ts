@@ -1,5 +1,5 @@
 /** What a sandbox hides. Each test makes the thing itself, and a control shows that the same task reaches it unconfined. */
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
   chmodSync,
@@ -7,10 +7,12 @@ import {
   mkdirSync,
   mkdtempSync,
   readFileSync,
+  renameSync,
   rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/contracts/task-sandbox';
 import { requires } from '@reelhost/fixtures/harness';
@@ -124,6 +126,35 @@ describe.runIf(requires('bubblewrap', 'python'))('a sandbox', { timeout: 120_000
       expect(await beyondPublic(naming('open'), '{assets}')).toBe('+open/key');
       expect(await beyondPublic(naming('closed'), '{assets}')).toBe('+closed/a closed/b');
       expect(await beyondPublic({ args: { file: `${etc}/public`, out: `${etc}/out` } }, '{file}', '{out}')).toBe('+');
+      expect(await beyondPublic({ args: { file: `${etc}/public`, out: `${etc}/new/out` } }, '{file}', '{out}')).toBe(
+        '+',
+      );
+    },
+  );
+
+  test.runIf(requires('root'))(
+    "hides a private file in /etc that is replaced or made while root's job runs",
+    async () => {
+      const desk = await makeDesk();
+      const etc = mkdtempSync('/etc/reelhost-test-');
+      onTestFinished(() => rmSync(etc, { recursive: true }));
+      chmodSync(etc, 0o755);
+      writeFileSync(`${etc}/public`, 'public ', { mode: 0o644 });
+      writeFileSync(`${etc}/key`, SECRET, { mode: 0o600 });
+      symlinkSync(`${etc}/public`, `${etc}/link`);
+      const gate = desk.path('work/gate');
+      execFileSync('mkfifo', [gate]);
+      const options = { sandbox: { read: [desk.path('work')] } };
+      const seen = desk.print(sh(`cat gate; cd ${etc}; cat link key new; :`), options);
+      const waiting = await open(gate, 'w');
+      for (const name of ['key', 'new']) {
+        writeFileSync(`${etc}/draft`, SECRET, { mode: 0o600 });
+        renameSync(`${etc}/draft`, `${etc}/${name}`);
+      }
+      // A second job updates the copy that the first one sees.
+      expect(await desk.print(sh(`cat ${etc}/*; :`))).toBe('public public ');
+      await waiting.close();
+      expect(await seen).toBe('public ');
     },
   );
 

@@ -2,6 +2,7 @@
  * Stages and delivers the outputs of a sandboxed job. Order of events: `open` → the program runs → `commit` after a
  * success → `discard`.
  */
+import { mkdir } from 'node:fs/promises';
 import { relative } from 'node:path';
 import { MAX_DEPTH } from '@reelhost/daemon/contracts/pins';
 import { flushTree } from '@reelhost/daemon/fs/program-output';
@@ -51,6 +52,8 @@ export class JobOutputs {
     try {
       const folder = await delivery.prepare();
       const there = view.layout.mountOf(folder);
+      // Add the mount point to a copy, because `prepare` may have only just created the folder.
+      if (there?.copy !== undefined) await mkdir(there.copy + folder.slice(there.path.length), { recursive: true });
       const at = out.place === 'ownPath' ? undefined : OUT_FOLDER;
       const standIn = await view.addStandIn(out.path, await delivery.open(), mayFollowLinks, at);
       await showCompanions(view, singleFiles);

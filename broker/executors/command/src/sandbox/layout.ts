@@ -24,6 +24,8 @@ export interface Mount {
   readonly isPinned?: boolean;
   /** True for a mounted host folder in which the program's writes stay in memory. */
   readonly isOverlay?: boolean;
+  /** The folder that is mounted in place of the host's. It lacks some files, so every mount inside it is made. */
+  readonly copy?: string;
 }
 
 export class Layout {
@@ -114,8 +116,9 @@ export class Layout {
    */
   words(): string[] {
     const isShown = (path: string): boolean => this.mountOf(path)?.kind === 'shown';
+    const isWhole = (path: string): boolean => isShown(path) && this.mountOf(path)?.copy === undefined;
     const mounts = [...this.#mounts.values()]
-      .filter(({ path, kind, isPinned }) => kind !== 'shown' || isPinned === true || !isShown(dirname(path)))
+      .filter(({ path, kind, isPinned }) => kind !== 'shown' || isPinned === true || !isWhole(dirname(path)))
       .sort((a, b) => a.path.length - b.path.length);
     const entries = [...this.#entries].filter(([path]) => !isShown(path) && !this.#mounts.has(path));
     return [...mounts.flatMap(({ words }) => words), ...entries.flatMap(([, words]) => words)];

@@ -11,7 +11,7 @@ import type { CommandTemplate } from '../program/launch.js';
 import { installationOf } from './installation.js';
 import { Layout } from './layout.js';
 import { SandboxUnavailable } from './mechanism.js';
-import { privateEntriesIn, SETTINGS_FOLDER } from './private-settings.js';
+import { PublicCopy, SETTINGS_FOLDER } from './private-settings.js';
 import { SYSTEM } from './profile.js';
 import { type Route, routeOf, routesOf, strictRouteOf } from './route.js';
 import { type Touch, userFonts } from './user-fonts.js';
@@ -77,7 +77,7 @@ export async function taskView(
   const inferred = [...installation.routes, ...fonts.routes];
   for (const route of [...system, ...inferred, ...grants, ...files]) if (route) layout.show(route);
   maskAll(layout, secrets, memoryFolder);
-  const privateSettings = await maskPrivateSettings(layout, grants, memoryFolder);
+  const privateSettings = await maskPrivateSettings(layout, grants, places, memoryFolder);
   const single = [...grants, ...files].flatMap((route) => (route?.stats.isFile() ? [route.real] : []));
   const ungranted = fonts.routes.filter(({ real }) => ![...grants, ...files].some((route) => route?.real === real));
   return {
@@ -108,15 +108,20 @@ export function maskAll(layout: Layout, hidden: readonly Route[], memoryFolder: 
   for (const route of hidden) mask(layout, route, memoryFolder);
 }
 
-/** On root's host, hides what other users may not read in `/etc`, unless the task names it. @returns those paths */
+/** On root's host, shows only the public part of `/etc`, and what the task names. @returns the hidden paths */
 async function maskPrivateSettings(
   layout: Layout,
   grants: readonly (Route | undefined)[],
+  { state }: HostPlaces,
   memoryFolder: MemoryFolder,
 ): Promise<string[]> {
   const folder = process.geteuid?.() === 0 ? (await routeOf(SETTINGS_FOLDER))?.real : undefined;
   if (folder === undefined || grants.some((grant) => grant?.real === folder)) return [];
-  const hidden = privateEntriesIn(folder).filter(({ real }) => layout.mountOf(real)?.path === folder);
+  const parent = state ?? claimPrivateFolder([scratchFolder()]);
+  if (parent === undefined) throw new SandboxUnavailable(`${scratchFolder()} is not a private folder`, 'remove it');
+  const copy = new PublicCopy(folder, `${parent}/sandbox`);
+  layout.mount({ path: folder, kind: 'shown', words: ['--ro-bind', copy.path, folder], copy: copy.path });
+  const hidden = copy.update().filter(({ real }) => layout.mountOf(real)?.path === folder);
   maskAll(layout, hidden, memoryFolder);
   return hidden.map(({ real }) => real);
 }
