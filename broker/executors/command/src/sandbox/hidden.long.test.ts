@@ -152,7 +152,7 @@ describe.runIf(requires('bubblewrap', 'python'))('a sandbox', { timeout: 120_000
         renameSync(`${etc}/draft`, `${etc}/${name}`);
       }
       // A second job updates the copy that the first one sees.
-      expect(await desk.print(sh(`cat ${etc}/*; :`))).toBe('public public ');
+      expect(await desk.print(sh(`cat ${etc}/*; :`), { job: { jobId: '2'.repeat(32) } })).toBe('public public ');
       await waiting.close();
       expect(await seen).toBe('public ');
     },
