@@ -11,6 +11,7 @@ import { serviceStart } from '../client/caller/own-service.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';
 import { versionWarnings } from '../client/health/host-version.js';
 import { confirmFfmpegFault, readFfmpegFaults } from '../client/host/ffmpeg-fault.js';
+import { OWNER_ONLY } from '../client/state-dir/member-view.js';
 import { checkConfig, readConfig, type UpConfig } from '../config/config.js';
 import { checkExecutors, EXECUTOR_NAMES } from '../config/handover.js';
 import { type HostPaths, hostPaths, type PathOptions, runningHost } from '../config/paths.js';
@@ -54,13 +55,19 @@ export async function doctor(
   const offers = checkOffers(config, host);
   const otherWork = bencher.length > 0 ? 'benchmarks' : offers.length > 0 && 'offered tasks';
   const service = checkService(paths.mode);
+  // A user with a configuration would start a broker on that socket, so the check still applies.
+  const isMember = config === undefined && host.warnings.some(({ code }) => code === OWNER_ONLY);
   const results = [
     checkPlatform(),
     ...(wsl === undefined ? [] : checkWsl(wsl, config?.guest)),
     checkLimits(),
     await checkTimeZones(host.broker.answers ? { ...options, stateDir: actual.stateDir } : undefined),
     configResult,
-    ...(await checkBroker(actual)),
+    ...(await checkBroker(actual)).map((result) =>
+      isMember && result.code === 'socket'
+        ? skip('socket', `only the host's owner can check ${actual.socket}`)
+        : result,
+    ),
     ...(await checkSharedSocket(actual.socket, config?.broker.args)),
     ...sourceCacheWarnings(host.sourceCache).map(({ message, fix }) => warn('cache', message, fix)),
     ...(otherWork && ffmpeg === undefined

@@ -27,7 +27,7 @@ import { count } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { plain, print, printJson } from '../terminal/terminal.js';
 import type { PauseOptions } from './pause.js';
-import { checkNote, findHost } from './pause-control.js';
+import { checkNote, findHost, refuseMember } from './pause-control.js';
 import { pausesNamed, targetNamed } from './pause-names.js';
 import { askWhatRuns } from './work-left.js';
 
@@ -122,6 +122,7 @@ async function currentHost(name: string | undefined, options: PathOptions & Queu
     throw new CommandError(ExitCode.usage, 'give either a name or --queue');
   const located = runningHost(await locateNamedHost(options));
   const host = located.hint === null ? located : await findHost(options);
+  refuseMember(host);
   const terms = await askBroker(host.socket, ANSWER_WITHIN_MS, async (client) => client.terms).catch(() => undefined);
   const feature = 'a pause of a task, an executor or a queue';
   if (terms !== undefined) requireCurrentRelease({ terms }, feature);

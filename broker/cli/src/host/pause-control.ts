@@ -2,7 +2,7 @@
  * Pauses and resumes a host, and prints nothing. The request is a file in the state directory, so it works while the
  * host is down and survives restarts.
  */
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { MAX_NOTE_CHARS } from '@reelhost/daemon/contracts/host-files';
 import { readGate } from '@reelhost/daemon/contracts/work-gate';
@@ -10,6 +10,7 @@ import { takeStateFolder } from '@reelhost/daemon/fs/private-folder';
 import { refuseOldHost, rereadGate } from '../client/health/broker-status.js';
 import { locateNamedHost } from '../client/host/locate-host.js';
 import { readLiveBridges } from '../client/state-dir/bridge-status.js';
+import { isOtherUsersHost, isOtherUsersSharedSocket } from '../client/state-dir/member-view.js';
 import { type PauseChange, writePause } from '../client/state-dir/work-gate.js';
 import { type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -27,9 +28,19 @@ export type Heard = 'yes' | 'not-running' | 'silent';
 export async function findHost(given: PathOptions): Promise<RunningHost> {
   const options = await locateNamedHost(given);
   const host = runningHost(options);
+  refuseMember(host);
   if (options.stateDir !== undefined || existsSync(host.stateDir)) return host;
   const advice = host.hint ?? 'name the state directory of yours with --state-dir';
   throw new CommandError(ExitCode.notRunning, `no host has run here yet (${host.stateDir} does not exist): ${advice}`);
+}
+
+/** @throws CommandError unhealthy for a member of a shared socket, who must not be told to take the state directory */
+export function refuseMember({ stateDir, publicSocket }: RunningHost): void {
+  if (!isOtherUsersSharedSocket(publicSocket)) return;
+  const isOthers =
+    isOtherUsersHost(stateDir) || (existsSync(stateDir) && statSync(stateDir).uid !== process.geteuid?.());
+  if (isOthers)
+    throw new CommandError(ExitCode.unhealthy, `only the host's owner can do this; ${stateDir} is not yours`);
 }
 
 /** @throws CommandError usage if the note is too long */

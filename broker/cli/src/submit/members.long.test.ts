@@ -101,7 +101,14 @@ test.runIf(requires('linux', 'root', 'program:perl'))(
     for (const flags of [[], ['--live']])
       await eventually(async () => expect(await ann('health', ...flags)).toMatchObject({ code: 0, out: 'ok' }));
     expect((await root('status')).out).toMatch(/owner can see other users' private jobs.*no job of yours/s);
-    expect((await ann('stop')).err).toContain("only the host's owner can do this");
+    for (const refused of [ann('stop'), ann('pause'), ann('pause', 'say'), root('resume')])
+      expect((await refused).err).toContain("only the host's owner can do this");
+    expect(await owner('resume')).toMatchObject({ code: 0 });
+    const { checks } = JSON.parse((await ann('doctor', '--json')).out);
+    expect(checks.find(({ code }) => code === 'socket')).toMatchObject({
+      state: 'skip',
+      message: expect.stringContaining("only the host's owner"),
+    });
     expect((await owner('status')).out).not.toContain("only the host's owner");
 
     // The step of a member's job is the owner's, because the owner's script has submitted it.

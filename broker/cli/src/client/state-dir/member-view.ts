@@ -10,7 +10,8 @@ export function memberWarnings(stateDir: string, socket: string): { code: string
   return [{ code: OWNER_ONLY, message: `only the host's owner can see ${files}other users' private jobs`, fix: null }];
 }
 
-function isOtherUsersSharedSocket(socket: string): boolean {
+/** Whether the socket is another user's, and is open to more users than its owner. */
+export function isOtherUsersSharedSocket(socket: string): boolean {
   try {
     const { uid, mode } = statSync(socket);
     return uid !== process.geteuid?.() && (mode & 0o022) !== 0;
