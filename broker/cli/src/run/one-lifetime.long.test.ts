@@ -31,6 +31,16 @@ describe.runIf(requires('system-ffmpeg'))('an encode', { timeout: 180_000 }, () 
     ]);
   });
 
+  it("keeps a preset's log for follow, while run prints only its notes", async () => {
+    await user.spawn('ffmpeg', ...SINE, 'a tone.wav').ended;
+    const run = await user.run('run', '--json', '--chunk', '1s', '--preset', 'audio', 'a tone.wav', 'tone.m4a');
+    expect(run.err.match(/^note: encoding in one piece: /gm)).toHaveLength(1);
+    expect(run.err).not.toContain('[info]');
+    const { code, err } = await user.run('follow', JSON.parse(run.out).id);
+    expect(err).toMatch(/Input #0, wav, from '.*a tone\.wav'.*muxing overhead/s);
+    expect([code, err.match(/Input #0/g).length, err.includes('not kept')]).toEqual([0, 1, false]);
+  });
+
   it("names a gap in its log, and still exits with ffmpeg's code", async () => {
     // The reader starts late, so `run` cannot keep up, and the broker's limit drops the middle of the log.
     const script = `set -o pipefail; reelhost run --name long ${measure(5_000).join(' ')} 2>&1 |

@@ -163,7 +163,8 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
       return ExitCode.done;
     }
     const line = new ProgressLine(id.slice(0, 8), 'Ctrl-C cancels');
-    finishLog = followLog(stateDir, id, line);
+    // The output of a preset on a fleet holds no log of ffmpeg, but has warnings that must be shown.
+    finishLog = followLog(stateDir, id, line, command.preset !== undefined && options.gateway === undefined);
     const showsProgress = !isSilent && (step === undefined || process.stderr.isTTY);
     // Cancel a job with pipes even when the system is shutting down. The job cannot continue without this process,
     // and ffmpeg would take the closed pipe for the normal end of its input.

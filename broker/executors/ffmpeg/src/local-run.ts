@@ -38,7 +38,7 @@ import { onThisHost } from './chunked/host-runner.js';
 import { EXIT_OPTIONS } from './core/argv/command-line.js';
 import { releaseOf } from './core/argv/version.js';
 import { isDiskFull } from './core/disk-full.js';
-import { openOutput } from './local/command-log.js';
+import { CommandLog, openOutput } from './local/command-log.js';
 import { areComplete, giveNames } from './local/delivery.js';
 import { FoundInput } from './local/found-input.js';
 import { deliver, listed } from './local/job-outputs.js';
@@ -235,7 +235,10 @@ async function encode(coordinator: Coordinator, command: PreparedCommand, checkI
   const { verdict, renamed, shown, links, run } = command;
   const chunks = onThisHost(coordinator, command, checkInput);
   const files = { names: renamed.names, input: verdict.inputs[0] ?? '', output: verdict.outputs[0] ?? '', shown };
-  if (preset !== undefined) return await runPreset({ preset, ...files, links, run, checkInput, chunks });
+  if (preset !== undefined) {
+    const log = new CommandLog(job.output, renamed.typed);
+    return await runPreset({ preset, ...files, links, run, checkInput, chunks, log });
+  }
   return await chunks.encode(
     { argv: job.order.argv },
     {

@@ -1,4 +1,4 @@
-/** Stores what a user's ffmpeg command prints as the job's output, so that the job does not depend on a terminal. */
+/** Stores what ffmpeg prints as the job's output, so that the job does not depend on a terminal. */
 
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { OutputWriter } from '@reelhost/daemon/output/writer';
@@ -44,6 +44,7 @@ export class CommandLog {
 
   end(): void {
     this.#write(this.#rest);
+    this.#rest = '';
   }
 
   #write(text: string): void {

@@ -30,6 +30,7 @@ import { isDiskFull } from '../core/disk-full.js';
 import { followFfmpeg } from '../ops/media-ops.js';
 import type { MediaServices } from '../ops/services.js';
 import type { ShownFile } from '../sandbox/sandbox.js';
+import type { CommandLog } from './command-log.js';
 import { executeChecked, type FileCheck } from './disk-failures.js';
 import { throwIfStoppedEarly } from './early-stop.js';
 import { withLinkedInputs } from './linked-inputs.js';
@@ -47,6 +48,8 @@ export interface PresetJob {
   /** Throws if the input was swapped. Called before each program, because each opens it anew. */
   checkInput(): void;
   readonly chunks: PresetChunks;
+  /** Stores ffmpeg's log as the job's output. Undefined for a command that only probes the input. */
+  readonly log: CommandLog | undefined;
 }
 
 /** Encodes in chunks if they are wanted and possible. Both methods take the files' real paths. */
@@ -94,7 +97,7 @@ export async function runPreset(job: PresetJob): Promise<PresetEnd> {
   let stderrTail = '';
   try {
     const ffprobe = prober(job, 'input');
-    const ffmpeg = async (argv: string[]): Promise<string> => (await prepare(argv, job)).log;
+    const ffmpeg = async (argv: string[]): Promise<string> => (await prepare(argv, { ...job, log: undefined })).log;
     const probe = await probeMedia(input, ffprobe, basename(realPath(names, input)));
     const request: PlanRequest = {
       preset: preset.name,
@@ -112,7 +115,13 @@ export async function runPreset(job: PresetJob): Promise<PresetEnd> {
       stderrTail = encoded.stderrTail;
       return verified(plan, encoded, job);
     };
-    return await job.chunks.encode(real, { run: async () => validate(await encodeAll(plan, job)), validate });
+    return await job.chunks.encode(real, {
+      run: async () => validate(await encodeAll(plan, job)),
+      validate(encoded) {
+        job.log?.feed(Buffer.from(`${encoded.log.trimEnd()}\n`));
+        return validate(encoded);
+      },
+    });
   } catch (error) {
     if (!(error instanceof MediaError)) throw error;
     throw presetFailure(error, stderrTail);
@@ -191,6 +200,7 @@ async function encode(argv: readonly string[], durationSec: number, job: PresetJ
   const head = new HeadBuffer(MAX_CAPTURE_BYTES);
   const onStderr: typeof follower.onStderr = (chunk) => {
     head.feed(chunk);
+    job.log?.feed(chunk);
     follower.onStderr(chunk);
   };
   let hasProgress = false;
@@ -207,7 +217,7 @@ async function encode(argv: readonly string[], durationSec: number, job: PresetJ
     job.run,
     { ...follower, onStdout, onStderr },
     { files: job.shown },
-  );
+  ).finally(() => job.log?.end());
   if (!hasProgress) await throwIfStoppedEarly(argv, job.run.signal);
   const stderrTail = follower.end(exitCode);
   return { exitCode, durationMs, stderrTail, log: `${textOf(head)}\n${head.truncated ? stderrTail : ''}` };
