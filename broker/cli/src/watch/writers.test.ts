@@ -75,7 +75,8 @@ describe.runIf(requires('linux', 'perl'))('on Linux', () => {
   it('survives writers that open a file during its lease', async () => {
     put('a.mov');
     const path = join(dir, 'a.mov');
-    const writer = spawn('perl', ['-e', '$| = 1; print 1; open F, ">>", $ARGV[0] and close F while 1', path]);
+    // This mode creates no file, so the writer cannot refill the folder while that is removed.
+    const writer = spawn('perl', ['-e', '$| = 1; print 1; open F, "+<", $ARGV[0] and close F while 1', path]);
     onTestFinished(() => void writer.kill());
     await once(writer.stdout, 'data');
     expect(await leasesOf().query(Array(50_000).fill(path))).not.toContain('unknown');
