@@ -31,7 +31,11 @@ const FILES = {
 const WITH_ACL = ['granting', 'denying', 'denyingGroups', 'belowDefault'];
 const REPLACE = `import { renameSync, writeFileSync } from 'node:fs';
 import { inheritPermissions } from './dist/fs/inherited-permissions.js';
-for (const name of process.argv.slice(2)) {
+const [uid, gid] = process.argv[2].split(':').map(Number);
+process.setgroups([]);
+process.setgid(gid);
+process.setuid(uid);
+for (const name of process.argv.slice(3)) {
   writeFileSync(name + '/new', 'new');
   await inheritPermissions(name + '/new', name + '/old');
   renameSync(name + '/new', name + '/old');
@@ -54,12 +58,11 @@ function accessTo(folder: string) {
 async function replaceAll(cp: string, missing: string[], user = '0:0') {
   const dir = await scope.tempDir('acl');
   chmodSync(dir, 0o755);
-  // Another user may not be able to read the checkout or this Node.
+  // Another user may not be able to read the checkout or this Node, so the program starts as root.
   for (const part of ['fs', 'platform'])
     cpSync(fileURLToPath(new URL(`../../dist/${part}`, import.meta.url)), `${dir}/dist/${part}`, { recursive: true });
   writeFileSync(`${dir}/package.json`, '{"type":"module"}');
   writeFileSync(`${dir}/replace.js`, REPLACE);
-  writeFileSync(`${dir}/node`, '');
   const before = Object.entries(FILES).map(([name, script]) => {
     mkdirSync(`${dir}/${name}`);
     sh(`chmod 777 .; echo old >old; chown 4000:5000 old; chmod 644 old; ${script}`, `${dir}/${name}`);
@@ -67,11 +70,10 @@ async function replaceAll(cp: string, missing: string[], user = '0:0') {
   });
   expect(before[0].before.rights).toContain('other:r');
   const mounts = [
-    `mount --bind "${process.execPath}" node`,
     `mount --bind "$(command -v ${cp})" /usr/bin/cp`,
     ...missing.map((name) => `mount --bind /dev/null /usr/bin/${name}`),
   ];
-  const script = `${mounts.join('; ')}; ${as(user)} ./node replace.js ${Object.keys(FILES).join(' ')}`;
+  const script = `${mounts.join('; ')}; "${process.execPath}" replace.js ${user} ${Object.keys(FILES).join(' ')}`;
   const said = execFileSync('unshare', ['--mount', 'sh', '-ec', `${script} 2>&1`], { cwd: dir, encoding: 'utf8' });
   return before.map((file) => {
     const path = `${dir}/${file.name}/old`;
