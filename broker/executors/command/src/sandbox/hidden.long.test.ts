@@ -3,6 +3,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
   chmodSync,
+  chownSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -131,6 +132,15 @@ describe.runIf(requires('bubblewrap', 'python'))('a sandbox', { timeout: 120_000
       );
     },
   );
+
+  test.runIf(requires('root'))("shows /etc if root's state directory is in another user's private folder", async () => {
+    const desk = await makeDesk();
+    const [other, state] = [`${desk.root}/other`, `${desk.root}/other/state`];
+    mkdirSync(state, { recursive: true, mode: 0o700 });
+    chownSync(other, 1234, 1234);
+    const sandbox = { places: { home: desk.home, state } };
+    expect(await desk.print(['cat', '/etc/passwd'], { sandbox })).toBe(readFileSync('/etc/passwd', 'utf8'));
+  });
 
   test.runIf(requires('root'))(
     "hides a private file in /etc that is replaced or made while root's job runs",

@@ -25,6 +25,7 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
+import { dirname } from 'node:path';
 import type { Route } from './route.js';
 
 export const SETTINGS_FOLDER = '/etc';
@@ -129,6 +130,13 @@ export class PublicCopy {
     make(this.#draft);
     renameSync(this.#draft, copy);
   }
+}
+
+/** Whether root's bubblewrap can reach a real folder. Its user namespace cannot enter other users' private ones. */
+export function isMountable(folder: string): boolean {
+  const stats = lstatSync(folder, { throwIfNoEntry: false });
+  const isOpen = stats === undefined || stats.uid === 0 || (stats.mode & constants.S_IXOTH) !== 0;
+  return isOpen && (folder === '/' || isMountable(dirname(folder)));
 }
 
 function isPublicFile(stats: Stats): boolean {

@@ -11,7 +11,7 @@ import type { CommandTemplate } from '../program/launch.js';
 import { installationOf } from './installation.js';
 import { Layout } from './layout.js';
 import { SandboxUnavailable } from './mechanism.js';
-import { PublicCopy, SETTINGS_FOLDER } from './private-settings.js';
+import { isMountable, PublicCopy, SETTINGS_FOLDER } from './private-settings.js';
 import { SYSTEM } from './profile.js';
 import { type Route, routeOf, routesOf, strictRouteOf } from './route.js';
 import { type Touch, userFonts } from './user-fonts.js';
@@ -117,7 +117,7 @@ async function maskPrivateSettings(
 ): Promise<string[]> {
   const folder = process.geteuid?.() === 0 ? (await routeOf(SETTINGS_FOLDER))?.real : undefined;
   if (folder === undefined || grants.some((grant) => grant?.real === folder)) return [];
-  const parent = state ?? claimPrivateFolder([scratchFolder()]);
+  const parent = state !== undefined && isMountable(state) ? state : claimPrivateFolder([scratchFolder()]);
   if (parent === undefined) throw new SandboxUnavailable(`${scratchFolder()} is not a private folder`, 'remove it');
   const copy = new PublicCopy(folder, `${parent}/sandbox`);
   layout.mount({ path: folder, kind: 'shown', words: ['--ro-bind', copy.path, folder], copy: copy.path });
