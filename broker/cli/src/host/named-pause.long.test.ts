@@ -1,6 +1,7 @@
 /** Pauses of a task, an executor or a queue, the filter `--queue` and `[queues]`, on real hosts. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { writeNamedPause } from '@reelhost/daemon/contracts/named-pauses';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { eventually, type Owner, python, test } from '../../tests/owner.js';
@@ -164,6 +165,23 @@ describe.runIf(requires('python')).concurrent('a paused executor', () => {
     await owner.ok('stop', '--wait');
     const log = (await next.ended).err.split('\n');
     expect(log.filter((line) => /up\.part_started.*executor stt/.test(line))).toHaveLength(names.length);
+  });
+
+  test('keeps its job if the broker knows it by another name', async ({ owner }) => {
+    const env = `"env", "TAY_SOCKET_PATH=${owner.places.socket}", "REELHOST_EXECUTOR_NAME=mine",`;
+    await owner.up(python('stt', 'stop_sec = 1').replace('"env",', env) + python('other'));
+    const job = await owner.enqueue('stt', { name: 'first', until: 'end' });
+    await begun(owner, 'first');
+    const refusal = { code: 2, err: expect.stringContaining('$TAY_SOCKET_PATH') };
+    expect(await owner.run('pause', 'stt')).toMatchObject(refusal);
+    // Behind a launcher, `pause` cannot recognise the process, and writes the pause.
+    writeNamedPause(owner.places.stateDir, { kind: 'executor', name: 'stt' }, () => ({}));
+    // Once a later pause has ended its executor, the supervisor has seen the first one too.
+    await owner.ok('pause', 'other');
+    await eventually(async () => expect(await partOf(owner, 'executor other')).toMatchObject({ pid: null }));
+    expect(await partOf(owner, 'executor stt')).toMatchObject({ phase: 'running' });
+    owner.write('end');
+    expect(await owner.ended(job)).toMatchObject({ state: 'completed', interruptions: 0 });
   });
 
   test('is not restarted while it is broken, and one process can be paused alone', async ({ owner }) => {

@@ -14,7 +14,7 @@ import { labelOf, type PauseTarget, pausesExecutor } from '@reelhost/daemon/cont
 import { readGate } from '@reelhost/daemon/contracts/work-gate';
 import { takeStateFolder } from '@reelhost/daemon/fs/private-folder';
 import { redactLine } from '@reelhost/protocol';
-import { requireCurrentRelease, requireCurrentUp } from '../client/connect/connection.js';
+import { inspect, requireCurrentRelease, requireCurrentUp } from '../client/connect/connection.js';
 import { ANSWER_WITHIN_MS, askBroker, rereadGate } from '../client/health/broker-status.js';
 import { locateNamedHost } from '../client/host/locate-host.js';
 import { shortId } from '../client/jobs/job-ids.js';
@@ -66,6 +66,7 @@ export async function pauseNamed(name: string | undefined, options: PauseOptions
   checkNote(options.note);
   const host = await currentHost(name, options);
   const target = queueOf(options) ?? (await targetNamed(name ?? '', host));
+  if (target.kind === 'executor') await refuseNameless(host, target);
   takeStateFolder(host.stateDir);
   writeNamedPause(host.stateDir, target, (earlier) => {
     // With `--wait`, keep the earlier terms, so that waiting does not make a timed pause endless.
@@ -128,6 +129,18 @@ async function currentHost(name: string | undefined, options: PathOptions & Queu
   if (terms !== undefined) requireCurrentRelease({ terms }, feature);
   requireCurrentUp(host.stateDir, feature);
   return host;
+}
+
+/** @throws CommandError usage if the broker does not know the executor by its name, and so would keep giving it jobs */
+async function refuseNameless({ socket, stateDir }: RunningHost, target: PauseTarget): Promise<void> {
+  const reply = await askBroker(socket, ANSWER_WITHIN_MS, (client) => inspect(client, 'runtimes')).catch(
+    () => undefined,
+  );
+  const parts = readUpStatus(stateDir)?.parts.filter(({ executor }) => pausesExecutor(target, executor)) ?? [];
+  if (!reply?.data.some(({ name, pid }) => !name && parts.some((part) => part.pid !== null && part.pid === pid)))
+    return;
+  const advice = 'let it connect to $TAY_SOCKET_PATH, or pause its queue or the host';
+  throw new CommandError(ExitCode.usage, `the broker does not know ${labelOf(target)} by that name; ${advice}`);
 }
 
 function findPause({ stateDir }: RunningHost, target: PauseTarget): NamedPause | undefined {

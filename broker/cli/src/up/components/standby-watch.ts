@@ -109,10 +109,12 @@ async function confirmIdle(
   parts: readonly PartView[],
   update: readonly RuntimeInfo[],
 ): Promise<string[]> {
+  // A paused executor that seems not to be connected may be a nameless one on the main socket, and have jobs.
   const isIdleIn = (runtimes: readonly (RuntimeInfo | RuntimeView)[], part: PartView): boolean =>
     runtimes.some(
       ({ name, standby, paused }) =>
-        name === part.executor && (standby === 'stopping' || (standby === 'stopped' && paused === true)),
+        name === part.executor &&
+        (standby === 'stopping' || (standby === 'stopped' && paused === true && runtimes.every((each) => each.name))),
     );
   const asked = parts.filter(
     (part) => (part.isOurs || !part.resident) && part.state.phase === 'running' && isIdleIn(update, part),
