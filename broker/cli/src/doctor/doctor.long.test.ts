@@ -21,11 +21,13 @@ function doctor(...args: string[]): { checks: Map<string, CheckResult>; next: st
 }
 
 const BRIDGE = `[bridge]\ndevice_id = "d"\ndevice_key = "d.pem"\ngateway = "wss://127.0.0.1:${refusing}"\n`;
+/** This spelling does not count as loopback, although it cannot leave the machine. */
+const IN_CLEAR = BRIDGE.replace('wss://127.0.0.1', 'ws://[::ffff:7f00:1]');
 const POOL = `[bridge]\ngateway = "wss://127.0.0.1:${refusing}"\nworker_name = "w"\npool_credential_file = "pool"\n`;
 
 describe('up --check', () => {
   it.each([
-    ['an address without TLS', BRIDGE.replace('wss', 'ws'), /bridge: .*not encrypted/],
+    ['an address without TLS', IN_CLEAR, /bridge: .*not encrypted/],
     ['a pool credential that others can read', POOL, /bridge: .*pool can be read by other users .* chmod 600/],
     ['a limit that does not exist', '[broker]\nargs = ["--limit", "max_cats=3"]\n', /broker: .*max_cats/],
     ['an unknown flag of an executor', '[[executor]]\nname = "ffmpeg"\nargs = ["--cats"]\n', /ffmpeg: .*--cats/],
@@ -68,7 +70,7 @@ describe('doctor', () => {
     const { publicKey } = JSON.parse(reelhost('device', 'init', '--out', 'd.pem', '--json').out) as {
       publicKey: string;
     };
-    config(BRIDGE.replace('wss', 'ws'));
+    config(IN_CLEAR);
     const { checks, code } = doctor('--config', 'up.toml');
     expect(code).toBe(10);
     expect(checks.get('config')).toMatchObject({ state: 'fail', message: expect.stringContaining('not encrypted') });
