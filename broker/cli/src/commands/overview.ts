@@ -24,6 +24,7 @@ const GROUPS: readonly Group[] = [
       ['cancel', 'Cancel running or waiting jobs'],
       ['retry', 'Run failed or cancelled jobs again'],
       ['rerun', 'Run a finished job again, as a new one'],
+      ['edit', 'Correct waiting, failed or cancelled commands in your editor'],
       ['remove', 'Remove finished jobs with their output'],
       ['clean', 'Remove all finished jobs'],
       ['priority', 'Change the priority of waiting jobs'],

@@ -1,5 +1,6 @@
 /** Declares the commands for jobs of any task. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { EditOptions } from '../job-control/edit.js';
 import type { PriorityOptions } from '../job-control/priority.js';
 import type { RemoveOptions } from '../job-control/remove.js';
 import type { RerunOptions } from '../job-control/rerun.js';
@@ -14,7 +15,7 @@ import type { CommandMaker } from './command-maker.js';
 import { withFilterFlags } from './filter-flags.js';
 import { parseInteger, withDependencyFlags, withJobFlags, withNameFlags } from './job-flags.js';
 
-/** Declares `submit`, `wait`, `follow`, `retry`, `rerun`, `remove`, `clean`, `priority` and `schedules`. */
+/** Declares `submit`, `wait`, `follow`, `retry`, `rerun`, `edit`, `remove`, `clean`, `priority` and `schedules`. */
 export function declareTaskCommands(maker: CommandMaker): void {
   const submit = maker
     .hostCommand(
@@ -112,6 +113,7 @@ export function declareTaskCommands(maker: CommandMaker): void {
     });
 
   declareRerun(maker);
+  declareEdit(maker);
   declareRemoval(maker);
   declareSchedules(maker);
 }
@@ -134,6 +136,21 @@ function declareRerun(maker: CommandMaker): void {
     .action(async (ids: string[], options: RerunOptions) => {
       maker.end(await (await import('../job-control/rerun.js')).rerun(ids, options));
     });
+}
+
+function declareEdit(maker: CommandMaker): void {
+  const edit = maker
+    .hostCommand(
+      'edit',
+      'Correct queued commands in $VISUAL or $EDITOR, and retry those that have failed or were cancelled.',
+      "  $ reelhost edit c4915e20\n  $ EDITOR='sed -i s/--sead/--seed/' reelhost edit --failed",
+    )
+    .argument('[id...]', 'job ids, or prefixes of them');
+  withFilterFlags(edit, 'every waiting, failed or cancelled command', ['waiting', 'failed', 'cancelled']).action(
+    async (ids: string[], options: EditOptions) => {
+      maker.end(await (await import('../job-control/edit.js')).edit(ids, options));
+    },
+  );
 }
 
 function declareRemoval(maker: CommandMaker): void {

@@ -22,7 +22,7 @@ import { type EnvFlags, undecodedVariables } from './job-variables.js';
 import { type Order, openOrders } from './order-writer.js';
 
 /** The folders that are searched for a program if PATH is not set. */
-const DEFAULT_PATH = '/usr/bin:/bin';
+export const DEFAULT_PATH = '/usr/bin:/bin';
 export const SHELL_TEXT = /[\s|&;<>$*]|^(?:cd|export|source|\.|for|while|if)$/;
 
 /** The flags that only a command takes. */

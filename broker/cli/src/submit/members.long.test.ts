@@ -103,6 +103,8 @@ test.runIf(requires('linux', 'root', 'program:perl'))(
     expect((await root('status')).out).toMatch(/owner can see other users' private jobs.*no job of yours/s);
     for (const refused of [ann('stop'), ann('pause'), ann('pause', 'say'), root('resume')])
       expect((await refused).err).toContain("only the host's owner can do this");
+    for (const member of [ann, root])
+      expect((await member('edit', '--all')).err).toContain("only the host's owner can edit commands");
     expect(await owner('resume')).toMatchObject({ code: 0 });
     const { checks } = JSON.parse((await ann('doctor', '--json')).out);
     expect(checks.find(({ code }) => code === 'socket')).toMatchObject({

@@ -18,9 +18,10 @@ export { hasCommandOrder } from '@reelhost/protocol/internal';
 export const COMMAND_TASKS = { plain: 'reelhost.command.v1', withUses: 'reelhost.command-uses.v1' } as const;
 
 /**
- * The files of an order. `command` stays while the job is listed. The others are removed once the job cannot run again.
+ * The files of an order. `command` stays while the job is listed. `env` and `stdin` are removed once the job cannot run
+ * again. `edit` is about to replace `command`, and has its format; see command-edit.ts.
  */
-export const ORDER_FILES = ['env', 'stdin', 'command'] as const;
+export const ORDER_FILES = ['env', 'stdin', 'edit', 'command'] as const;
 export type OrderFile = (typeof ORDER_FILES)[number];
 
 /** The file `command`. */

@@ -138,6 +138,7 @@ test('a new feature needs both the broker and `up` of this release', async ({ ow
     ['pause', 'note'],
     ['pause', '--queue', 'cnn'],
     ['resume', 'note'],
+    ['edit', '--failed'],
   ])
     expect(await host.run(...words)).toMatchObject({ code: 4, err: expect.stringContaining(`needs ${version}`) });
   expect(await owner.status()).toMatchObject({ work: { isOpen: true }, pauses: [] });

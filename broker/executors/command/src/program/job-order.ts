@@ -2,6 +2,7 @@
  * Reads the order that the owner has stored for a job. It finds the order by the job's id and takes nothing from the
  * job's arguments, because anybody may have sent those.
  */
+import { commitEdit } from '@reelhost/daemon/contracts/command-edit';
 import {
   hasCommandOrder,
   isCommandTask,
@@ -21,11 +22,15 @@ export interface JobOrder extends OrderedEnvironment {
   readonly stdin: string | undefined;
 }
 
-/** Returns the job's order, or undefined if it needs none. @throws TaskError `no_order` if a needed order is missing */
+/**
+ * Returns the job's order, or undefined if it needs none. Call it once per attempt, because it commits a staged edit.
+ * @throws TaskError `no_order` if a needed order is missing
+ */
 export function orderOf({ task, jobId, terms }: TaskContext): JobOrder | undefined {
   if (!isCommandTask(task) && !hasCommandOrder(jobId)) return undefined;
   const stateDir = stateDirOf(terms);
   const environment = stateDir ? readOrderedEnvironment(stateDir, jobId) : null;
+  if (stateDir && environment !== null && isCommandTask(task)) commitEdit(stateDir, jobId);
   const command = stateDir && isCommandTask(task) ? readOrderedCommand(stateDir, jobId) : undefined;
   if (!stateDir || environment === null || command === null) {
     const message = 'the host has no stored command for this job; only its owner can queue one, with: reelhost submit';
