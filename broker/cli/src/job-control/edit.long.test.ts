@@ -74,13 +74,23 @@ describe('reelhost edit', { timeout: 300_000 }, () => {
   });
 
   it("keeps a waiting job's place and start time, also without a host, and leaves its schedule alone", async () => {
-    await user.ok('pause');
     const note = (text) => ['--', 'sh', '-c', `echo ${text} >> order`];
-    const ids = [await submit(...note('first')), await submit(...note('typo')), await submit(...note('last'))];
-    await user.ok('schedules', 'add', '--name', 'yearly', '--cron', '0 0 29 2 *', '--no-outputs', ...note('typo'));
-    const scheduled = await user.ok('schedules', 'run', 'yearly');
     const late = await submit('--delay', '100h', ...note('typo'));
     const before = await user.job(late);
+    await user.ok('pause');
+    const ids = [await submit(...note('first')), await submit(...note('typo')), await submit(...note('last'))];
+    await user.ok(
+      'schedules',
+      'add',
+      '--name',
+      'yearly',
+      '--cron',
+      '0 0 29 2 *',
+      '--overlap',
+      'queue',
+      ...note('typo'),
+    );
+    const scheduled = await user.ok('schedules', 'run', 'yearly');
     await user.ok('stop', '--wait');
 
     expect((await edit(replace('typo', 'fixed'), '--waiting')).code).toBe(0);
