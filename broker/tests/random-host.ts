@@ -8,6 +8,15 @@ import { SharedHost } from './shared-host.js';
 const RESOURCES = { gpu: 1, cpu: 4 };
 /** What a reload makes of the resource `card`: a count, or lists that are reordered, shrunk and grown. */
 const CARDS = [['0', '1', '2'], ['2', '1', '0'], ['1', '2'], ['3', '0'], 2, 3];
+/** Lists with shares. A job uses at most two, so its units show which shares it holds. */
+export const SHARED_CARDS = [
+  ['0', '0', '1', '1'],
+  ['0', '1', '0'],
+  ['1', '2'],
+  ['2', '2'],
+  ['0', '1', '1', '2', '2'],
+  3,
+];
 /** `x` and `y` both serve `a`, but only `y` needs the GPU for it. */
 const TASKS = { x: ['a', 'b'], y: ['a'], z: ['c'] };
 const POLICY = { ...cardPolicy(CARDS[0]), tasks: { b: { uses: { cpu: 2 } } }, executors: { y: { uses: ['gpu'] } } };
@@ -27,7 +36,12 @@ export class RandomHost {
   readonly #jobs = new Map();
   readonly #succeeded = new Set();
 
-  constructor(private seed: number) {}
+  constructor(
+    private seed: number,
+    private readonly cards = CARDS,
+  ) {
+    if (cards !== CARDS) this.#host.reload(cardPolicy(cards[0]));
+  }
 
   run(steps: number): void {
     for (let step = 0; step < steps; step++) {
@@ -52,7 +66,7 @@ export class RandomHost {
     else if (dice < 68) this.#connect(executor);
     else if (dice < 76) host.ask('cancel', { job_id: executor.work[0]?.job_id ?? job_id });
     else if (dice < 83) host.ask('retry', { job_id });
-    else if (dice < 86) host.reload(cardPolicy(CARDS[this.#below(CARDS.length)]));
+    else if (dice < 86) host.reload(cardPolicy(this.cards[this.#below(this.cards.length)]));
     else if (dice < 91) host.pass(this.#below(1500));
     else if (dice < 97) {
       if (dice < 94) {
@@ -111,13 +125,7 @@ export class RandomHost {
         const { job_id, task, reservation_id, execution_id } = order;
         const { uses, exclusive } = this.#jobs.get(job_id);
         this.#checkDependencies(order);
-        const cards = order.units?.card ?? [];
-        const listed = this.#host.policy.units.card;
-        assert.equal(cards.length, listed === undefined ? 0 : (uses.card ?? 0), 'a job did not learn its units');
-        assert(
-          cards.every((card) => listed.includes(card)),
-          'a job got a unit that the host does not have',
-        );
+        const cards = this.#cardsOf(order, uses.card ?? 0);
         const gpu = name === 'y' ? 1 : (uses.gpu ?? 0);
         const cpu = Math.max(task === 'b' ? 2 : 0, uses.cpu ?? 0);
         work.push({ ids: { reservation_id, execution_id }, job_id, gpu, cpu, cards, exclusive, wanted: true });
@@ -129,9 +137,20 @@ export class RandomHost {
     for (const [name, capacity] of Object.entries(RESOURCES)) {
       assert(all.reduce((sum, work) => sum + work[name], 0) <= capacity, `${name} is over-committed`);
     }
-    const cards = all.flatMap((work) => work.cards);
-    assert.equal(new Set(cards).size, cards.length, 'two jobs hold one unit');
     assert(all.length <= 1 || !all.some(({ exclusive }) => exclusive), 'a whole-host job is not alone');
+  }
+
+  /** Checks the units of a job that starts, and returns each once for every share that the job holds. */
+  #cardsOf({ units }, count: number): string[] {
+    const listed = this.#host.policy.units.card;
+    const named = units?.card ?? [];
+    const sharesOf = (list, card): number => list.filter((each) => each === card).length;
+    const fewest = count === 2 && listed?.some((card) => sharesOf(listed, card) === 2) ? 1 : count;
+    assert.equal(named.length, listed === undefined ? 0 : fewest, 'a job did not get the fewest units');
+    const cards = named.length === 1 ? Array(count).fill(named[0]) : named;
+    const held = [...cards, ...this.#executors.flatMap(({ work }) => work.flatMap((each) => each.cards))];
+    for (const card of named) assert(sharesOf(held, card) <= sharesOf(listed, card), `unit ${card} is overfull`);
+    return cards;
   }
 
   #checkDependencies(order): void {

@@ -3,6 +3,7 @@
  * executors, whose supervisor acts late. The checks use what the simulated processes really hold.
  */
 import assert from 'node:assert/strict';
+import { countShares, fits } from '../src/core/model/shares.js';
 import { ResidentHost } from './resident-host.js';
 
 interface Work {
@@ -37,12 +38,13 @@ export class RandomResidents {
   #relay: 'idle' | 'waiting' | 'holding' = 'idle';
   #pids = 1;
 
-  /** `turns`: the `turn_ms` of some executors. */
+  /** `turns`: the `turn_ms` of some executors. `shares`: a list of units with repeats. */
   constructor(
     private seed: number,
     turns: Readonly<Record<string, number>> = {},
+    private readonly shares?: readonly string[],
   ) {
-    this.#gpus = ['0', '1', '2'].slice(0, 1 + (seed % 3));
+    this.#gpus = shares ?? ['0', '1', '2'].slice(0, 1 + (seed % 3));
     const residents = { a: {}, b: { idle_stop_ms: 2_000 }, c: { uses: { gpu: Math.min(2, this.#gpus.length) } } };
     this.#host = new ResidentHost(residents, { units: { gpu: this.#gpus, disk: ['d'] } });
     for (const [name, turn_ms] of Object.entries(turns)) this.#host.setRules(name, { turn_ms });
@@ -120,7 +122,7 @@ export class RandomResidents {
       this.#processes.set(name, { pid: ++this.#pids, units: load?.units.gpu ?? [], work: [], connection: null });
       host.alive.add(this.#pids);
       if (load === undefined) return;
-      assert.equal(load.units.gpu.length, rules.uses.gpu ?? 1, 'a process did not learn its units');
+      assert.equal(load.units.gpu.length, this.#fewestUnits(rules.uses.gpu ?? 1), 'a process did not learn its units');
       this.loads++;
     }
   }
@@ -176,7 +178,9 @@ export class RandomResidents {
           uses = {},
           exclusive,
         } = this.#host.take(connection, 'execute');
-        assert.equal(units.gpu?.length, uses.gpu, 'a job did not learn its units');
+        // The unit of a resident executor may be a small one.
+        if (this.shares === undefined || shared.length === 0)
+          assert.equal(units.gpu?.length, uses.gpu && this.#fewestUnits(uses.gpu), 'a job did not learn its units');
         assert(
           shared.every((unit) => units.gpu.includes(unit)),
           'a job has other units than its process',
@@ -199,7 +203,14 @@ export class RandomResidents {
       ...work.flatMap((each) => each.units.filter((unit) => !isLent(each, unit))),
       ...(this.#relay === 'holding' ? ['0'] : []),
     ];
-    assert.equal(new Set(held).size, held.length, 'a unit is held twice');
+    // A program does not learn how its shares are spread, so the broker's account of them is checked too.
+    const { holders } = this.#host
+      .ask('inspect', { what: 'resources' })
+      .data.resources.find(({ name }) => name === 'gpu');
+    for (const { count, units } of holders) assert.equal(units.length, count, 'a share has no unit');
+    for (const list of [held, holders.flatMap(({ units }) => units)])
+      assert(fits(list, countShares([...this.#gpus, 'd'])), 'a unit has more holders than shares');
+    if (this.#relay === 'holding') assert.equal(countShares(held).get('0'), 1, 'a client shares its unit');
     const alone = work.find(
       ({ job_id, exclusive, steps }) => exclusive && steps.length === 0 && !this.#parents.get(job_id),
     );
@@ -208,6 +219,11 @@ export class RandomResidents {
         processes.every((each) => each.units.length === 0 || each.work.includes(alone)),
         'a model is loaded beside a whole-host job',
       );
+  }
+
+  #fewestUnits(count: number): number {
+    const sizes = [...countShares(this.#gpus).values()].sort((a, b) => b - a);
+    return 1 + sizes.findIndex((_, at) => sizes.slice(0, at + 1).reduce((sum, size) => sum + size) >= count);
   }
 
   #isWithin(id: string, ancestor: string): boolean {

@@ -25,6 +25,7 @@ import { findSession, keptJob, resultOf } from './lookup.js';
 import { isFinal, isSkipped, type Job, type JobError } from './model/job.js';
 import type { Peer } from './model/peer.js';
 import { sessionText } from './model/session.js';
+import { distinctUnits } from './model/shares.js';
 import { spaceView } from './new-work.js';
 import type { JobPage } from './ports.js';
 import { inspectedSchedules } from './schedules/views.js';
@@ -194,7 +195,7 @@ function sharingOf(core: Core, peer: Peer, job: Job, endless?: string): string {
   };
   // A job that is still stopping is detached from its execution, so read its resource units from its hold.
   const { units } = (job.execution ?? [...core.holds.values()].find(({ jobId }) => jobId === job.id)?.run)?.terms ?? {};
-  const more = { umask, units, run_if: runIf, skipped: isSkipped(job) || undefined };
+  const more = { umask, units: units && distinctUnits(units), run_if: runIf, skipped: isSkipped(job) || undefined };
   const course = jobMembers({ waiting }) + stepMembers(core, peer, job, (step) => waitingView(core, step));
   const own = needsFields(job.execution?.terms.needs ?? needs) + jobMembers({ ...terms, ...more });
   return own + withoutHiddenIds(core, peer, course);

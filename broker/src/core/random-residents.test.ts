@@ -26,3 +26,13 @@ it.each([1, 2, 3, 4, 5, 6])(
   },
   180_000,
 );
+
+it.each([1, 2, 3, 4, 5, 6, 7, 8, 9])(
+  'with shares no unit is overfull, and every job ends (seed %i)',
+  (seed) => {
+    const host = new RandomResidents(seed, seed % 4 === 0 ? { a: 3_000 } : {}, [...['0011', '000', '0111'][seed % 3]]);
+    host.run(500);
+    expect(host.starts).toBeGreaterThan(15);
+  },
+  180_000,
+);

@@ -64,6 +64,8 @@ export class Core {
   readonly servers = new Map<string, Servers>();
   /** Executors on standby, by name. */
   readonly standby = new Map<string, Standby>();
+  /** Stand-ins for the executors of configured tasks that have not registered yet, by task. See sharing/awaited-tasks.ts. */
+  readonly awaitedTasks = new Map<string, Peer>();
   /** Resident executors, by name. */
   readonly residents = new Map<string, Resident>();
   /** The ops that each executor has declared, as stored in the journal, by executor name. See sharing/kept-ops.ts. */

@@ -27,6 +27,7 @@ import { restore, type StoredState } from './recovery.js';
 import { requestReceived, requestUnusable, type UnusableRequest } from './requests.js';
 import { clockSetBack } from './schedules/schedules.js';
 import { continueClosing, directoryRemoved } from './sessions/sessions.js';
+import { awaitNewTasks } from './sharing/awaited-tasks.js';
 import { readGate, renewTerms } from './sharing/policy.js';
 import { spaceMeasured } from './sharing/registry.js';
 import { restoreResidents } from './sharing/residents.js';
@@ -121,6 +122,7 @@ export class Engine {
     this.#core.startAt(now);
     this.#core.isBorrowed = isBorrowed;
     registerUnstarted(this.#core);
+    awaitNewTasks(this.#core);
     // A temporary broker has no policy, so it would wrongly conclude that every resident executor has exited.
     if (!isBorrowed) restoreResidents(this.#core);
     restore(this.#core, stored);

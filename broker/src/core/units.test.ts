@@ -64,7 +64,6 @@ it.each([
   [{ units: { gpu: [] } }, 'must list 1 to 256 units'],
   [{ units: { gpu: [0, 1] } }, 'with strings'],
   [{ units: { gpu: ['0,1'] } }, 'has a comma'],
-  [{ units: { gpu: ['0', '0'] } }, 'twice'],
   [{ units: { gpu: ['-1'] } }, 'no "-" first'],
   [{ units: { gpu: [''] } }, '1 to 128'],
   [{ units: { gpu: ['0'] }, resources: { gpu: 1 } }, 'in resources too'],

@@ -111,7 +111,7 @@ export const SUPERVISOR_RUNTIME_ID = 'reelhost-up';
 /** The content of a policy file. */
 export interface HostPolicy {
   readonly resources?: ResourceCounts | undefined;
-  /** Further resources, whose units have names. A job learns which of them it holds. */
+  /** Further resources, whose units have names. A unit has one share for each time that it is listed. */
   readonly units?: ResourceUnits | undefined;
   /** How many jobs of a queue may run at once, by its name. An entry overrides the broker's `--queue`. */
   readonly queues?: Readonly<Record<string, number>> | undefined;
@@ -173,18 +173,17 @@ export function usesFault(uses: ResourceCounts, resources: ResourceCounts): stri
 export function unitsFault(units: unknown): string | undefined {
   if (!Array.isArray(units) || units.length === 0 || units.length > MAX_NAMED_UNITS)
     return `must list 1 to ${MAX_NAMED_UNITS} units, such as ["0", "1"]`;
-  for (const [at, unit] of units.entries()) {
+  for (const unit of units) {
     if (typeof unit !== 'string') return 'must name its units with strings, such as ["0", "1"]';
     const shown = JSON.stringify(unit.slice(0, 64));
     if (unit.includes(',')) return `has a comma in ${shown}; give each unit an entry of its own, such as ["0", "1"]`;
     if (!UNIT_NAME.test(unit))
       return `has the unit ${shown}; a name has 1 to 128 printable characters, no "-" first and no space at either end`;
-    if (units.indexOf(unit) < at) return `has the unit ${shown} twice`;
   }
   return undefined;
 }
 
-/** How many units of each resource a host has. */
+/** How much of each resource a host has. Named units count by their shares. */
 export function capacityOf({ resources = {}, units = {} }: Pick<HostPolicy, 'resources' | 'units'>): ResourceCounts {
   return { ...resources, ...Object.fromEntries(Object.entries(units).map(([name, list]) => [name, list.length])) };
 }

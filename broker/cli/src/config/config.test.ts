@@ -137,7 +137,6 @@ describe('the configuration of up', () => {
     ['an undeclared resource', `${task}uses = ["gpu"]`, /task\[0\]\.uses: .*add "gpu = 1" to \[resources\]/],
     ['a mistyped resource', `[resources]\ncores = 4\n${task}uses = ["core"]`, /did you mean cores\?/],
     ['more than the host has', `[resources]\ncpu = 2\n${task}uses = { cpu = 4 }`, /uses 4 of cpu, but this host has 2/],
-    ['a unit twice', '[resources]\ngpu = ["0", "0"]', /resources\.gpu: has the unit "0" twice/],
     ['numbers as units', '[resources]\ngpu = [0, 1]', /resources\.gpu: must name its units with strings/],
     ['units in one string', '[resources]\ngpu = "0,1"', /resources\.gpu: .*or a list of units/],
     ['units of no resource', `${task}env = { A = "{uses.gpu}" }`, /task\[0\]\.env\.A: .*no resource gpu/],

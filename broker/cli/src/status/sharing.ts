@@ -93,7 +93,9 @@ function freeText({ units = [], holders }: Sharing['resources'][number]): string
   // List no free units if a holder has units without names. Such a holder started before the resource's units were
   // given names, so it may be using any of them.
   if (holders.some((holder) => holder.count > (holder.units?.length ?? 0))) return '';
-  const free = units.filter((unit) => !holders.some((holder) => holder.units?.includes(unit)));
+  const free = [...units];
+  for (const unit of holders.flatMap((holder) => holder.units ?? []))
+    if (free.includes(unit)) free.splice(free.indexOf(unit), 1);
   return free.length === 0 ? '' : `; free: ${free.join(', ')}`;
 }
 
@@ -104,7 +106,7 @@ function demandLines({ holders, waiters, waiting }: DemandView, names: EncodeNam
   return [
     ...holders.map((holder) => {
       const heldFor = formatDuration(Math.max(0, Date.now() - holder.since));
-      const { units = [] } = holder;
+      const units = [...new Set(holder.units)];
       const which = units.length === 0 ? '' : `, ${units.length === 1 ? 'unit' : 'units'} ${units.join(',')}`;
       return `held by  ${named(holder)}${holder.resident === undefined ? '' : `, ${holder.resident}`}${which}, for ${heldFor}${holder.stopping ? ', still stopping' : ''}`;
     }),

@@ -259,7 +259,7 @@ function holdsOf({ ops, runningStepIds = [] }: JobEntry, { resources, wholeHost 
     ops.some(({ id }) => id === job_id) || runningStepIds.includes(job_id);
   const held = resources.flatMap(({ name, holders }) =>
     holders.filter(isHolder).map(({ units = [], count }) => {
-      if (units.length > 0) return `${name} ${units.join(',')}`;
+      if (units.length > 0) return `${name} ${[...new Set(units)].join(',')}`;
       return count === 1 ? name : `${name}=${count}`;
     }),
   );

@@ -52,25 +52,28 @@ export type Decision =
  *  2. `failStep`: it is a step that needs more than its ancestors can ever leave it.
  *  3. `wait`: no executor can take it now. placement.ts lists the blockers.
  *  4. `evict`: a resident executor must exit first.
- *  5. `awaitSlot`: its executor is on standby, and earlier jobs have reserved all slots.
- *  6. `reserve`: its executor is on standby, and must start for it.
- *  7. `withhold`: its executor has not read its earlier jobs yet.
- *  8. `awaitSecrets`: a restart has lost its secrets.
- *  9. `reroute`: it is too large for its executor, which speaks plain Tay.
- * 10. `awaitCopies`: its session's pinned sources must become copies first.
- * 11. `start`: nothing blocks it.
+ *  5. `withhold`: the executor of its task is starting for the first time.
+ *  6. `awaitSlot`: its executor is on standby, and earlier jobs have reserved all slots.
+ *  7. `reserve`: its executor is on standby, and must start for it.
+ *  8. `withhold`: its executor has not read its earlier jobs yet.
+ *  9. `awaitSecrets`: a restart has lost its secrets.
+ * 10. `reroute`: it is too large for its executor, which speaks plain Tay.
+ * 11. `awaitCopies`: its session's pinned sources must become copies first.
+ * 12. `start`: nothing blocks it.
  *
  * The core is not changed. But `findPlacement` advances the round's budget to this job, so call this in queue order.
  */
 export function decide(core: Core, round: Round, { lane, job }: Head): Decision {
   if (isBlocked(core, job)) return { kind: 'holdBack' };
-  const placement = findPlacement(core, job, lane.route, round.budget);
+  const awaited = core.awaitedTasks.get(job.definition.task);
+  const placement = findPlacement(core, job, lane.route, round.budget, awaited && [awaited]);
   if (placement.blocker === 'loan')
     return { kind: 'failStep', why: loanFault(core, ancestorsOf(core, job), placement.needs) as string };
   if (placement.blocker !== null) return { kind: 'wait', placement };
   const { peer, needs } = placement;
-  const demand = evictionDemand(core, job, needs);
+  const demand = evictionDemand(core, job, needs, round.budget);
   if (demand !== null) return { kind: 'evict', demand, peer, needs };
+  if (peer === awaited) return { kind: 'withhold', peer, needs };
   if (peer.isPlaceholder && isFullyReserved(round, peer)) return { kind: 'awaitSlot', peer, needs };
   if (peer.isPlaceholder) return { kind: 'reserve', peer, needs };
   if (isBehind(core, peer)) return { kind: 'withhold', peer, needs };

@@ -13,9 +13,9 @@ import { opOf } from '../jobs/job-contents.js';
 import { inheritForeign, markForeign } from '../jobs/ownership.js';
 import { Execution } from '../model/execution.js';
 import { Heap } from '../model/heap.js';
-import { type Job, moveJob, type Secrets } from '../model/job.js';
+import { type Job, moveJob } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
-import { type Peer, PLAIN_DECLARATION } from '../model/peer.js';
+import { PLAIN_DECLARATION } from '../model/peer.js';
 import type { Lane } from '../model/ready-lanes.js';
 import { limitOf, timeoutOf } from '../model/run-limit.js';
 import { stepTitle } from '../model/step-record.js';
@@ -27,7 +27,6 @@ import { beginLoad, mayLoad, reconcileResidents, unloadUnused } from '../sharing
 import { hasOwners } from '../sharing/servers.js';
 import { requestStart, standInForPaused } from '../sharing/standby.js';
 import { orderOfRound, residentOf } from '../sharing/turns.js';
-import { countedNeeds } from '../sharing/units.js';
 import { after, type Core, hostTime } from '../state.js';
 import { findDeadlock } from '../steps/deadlock.js';
 import { ancestorsOf, lendersAmong, takeResources } from '../steps/lending.js';
@@ -155,7 +154,7 @@ function applyDecision(core: Core, round: Round, { lane, job }: Head, decision: 
       return 'nextJob';
     case 'start':
       core.lanes.drop(lane);
-      budget.take(countedNeeds(core, start(core, job, decision.peer, decision.secrets, decision.needs).terms));
+      budget.hold(start(core, job, decision, budget).terms);
       return 'nextJob';
   }
 }
@@ -165,7 +164,7 @@ function reserve(core: Core, round: Round, reserved: Reserved, needs: Needs | nu
   const { job, peer } = reserved;
   const resident = residentOf(core, needs);
   if (resident === undefined) requestStart(core, peer);
-  else if (mayLoad(core, resident)) beginLoad(core, resident);
+  else if (mayLoad(core, resident)) beginLoad(core, resident, round.budget);
   round.budget.reserve(job.definition.queue, needs);
   if (needs !== null) core.claims.push({ job, needs, peer });
   round.reserved.push(reserved);
@@ -218,13 +217,14 @@ function claim(core: Core, job: Job, { blocker, needs, peer }: Placement, budget
 }
 
 /**
- * Returns the first job of each lane whose task has an executor. Peers can create many task names, and this runs in
+ * Returns the first job of each lane whose task has an executor or awaits one. Peers can create many task names, and this runs in
  * each round, so it iterates over the smaller set: the queued tasks or the served ones.
  */
 function servedHeads(core: Core): Heap<Head> {
   const isEarlier = orderOfRound(core);
   const served = new Heap<Head>((a, b) => isEarlier(a.job, b.job));
   const { lanes } = core;
+  for (const task of core.awaitedTasks.keys()) for (const lane of lanes.of(task)) pushHead(core, served, lane);
   for (const task of lanes.tasks.size < core.servers.size ? lanes.tasks.keys() : core.servers.keys()) {
     if (!core.servers.has(task)) continue;
     if (hasOwners(core, task)) sortByOp(core, task);
@@ -244,7 +244,12 @@ function sortByOp(core: Core, task: string): void {
   }
 }
 
-function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs: Needs | null): Execution {
+function start(
+  core: Core,
+  job: Job,
+  { peer, secrets, needs }: Decision & { kind: 'start' },
+  budget: Budget,
+): Execution {
   const { task, sessionId } = job.definition;
   moveJob(job, 'executing');
   job.isPrivate ||= isHostTask(core, task);
@@ -277,7 +282,7 @@ function start(core: Core, job: Job, peer: Peer, secrets: Secrets | null, needs:
   const clock = { since: hostTime(core), heldAt: null };
   const execution = new Execution(id, runtimeId, pid, extension, idempotent, core.now.wall, clock, job, session, peer);
   execution.terms = termsOf(core, job, peer, needs, parentExecutionOf(core, job));
-  if (needs !== null) execution.terms = { ...execution.terms, ...takeResources(core, job, needs) };
+  if (needs !== null) execution.terms = { ...execution.terms, ...takeResources(core, job, needs, budget) };
   const limit = limitOf(job, peer.rules);
   if (limit !== undefined) execution.terms = { ...execution.terms, limit };
   beginExecution(core, execution);

@@ -9,6 +9,7 @@ import { reservationOf, type Secrets } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import { timeoutOf } from '../model/run-limit.js';
+import { distinctUnits } from '../model/shares.js';
 import type { Core } from '../state.js';
 import { stepRulesOf } from '../steps/step-rules.js';
 import { mayPin } from './pinned-sources.js';
@@ -45,7 +46,7 @@ export function sendExecute(
     if (limit !== undefined) tail += ',"timeout_enforced":true';
     if (sentTimeoutMs < timeoutMs) tail += `,"full_timeout_ms":${timeoutMs}`;
     tail += `,"attempt":${job.attempt},"queue":${quote(queue)}${needsFields(needs)}${afterField(core, job, peer)}`;
-    if (units !== undefined) tail += jobMembers({ units });
+    if (units !== undefined) tail += jobMembers({ units: distinctUnits(units) });
     const stepRules = stepRulesOf(core, job, peer);
     if (stepRules !== undefined) tail += `,"step_rules":${JSON.stringify(stepRules)}`;
     if (job.priority !== 0) tail += `,"priority":${job.priority}`;

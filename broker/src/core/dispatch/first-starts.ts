@@ -72,7 +72,7 @@ export function beginFirstStarts(core: Core): boolean {
     const budget = isAwaited ? new Budget(core) : budgetAt(core, waiter, waiter.needs);
     if (budget.lack(waiter.needs) !== null) continue;
     if (blockingResidents(core, waiter).length > 0) evictFor(core, waiter);
-    else beginLoad(core, resident);
+    else beginLoad(core, resident, budget);
   }
   return isAwaited;
 }

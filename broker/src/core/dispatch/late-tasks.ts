@@ -39,7 +39,7 @@ export function discoverLateTasks(core: Core): void {
     if (blockingResidents(core, { needs }).length > 0) evictFor(core, { needs });
     else {
       resident.searches++;
-      beginLoad(core, resident);
+      beginLoad(core, resident, budgetAt(core, null, needs));
     }
   }
 }

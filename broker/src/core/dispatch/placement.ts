@@ -56,12 +56,18 @@ export type Placement = { readonly needs: Needs | null } & (
 
 const UNSERVED: Placement = { blocker: 'executor', peer: null, needs: null };
 
-export function findPlacement(core: Core, job: Job, route: Route, budget: Budget): Placement {
+export function findPlacement(
+  core: Core,
+  job: Job,
+  route: Route,
+  budget: Budget,
+  peers = candidates(core, job, route),
+): Placement {
   let best = UNSERVED;
   budget.advanceTo(job);
   const ancestors = ancestorsOf(core, job);
   const isStep = ancestors.length > 0;
-  for (const peer of candidates(core, job, route)) {
+  for (const peer of peers) {
     if (peer.isRetired || !mayServe(core, peer, job)) continue;
     if (peer.silentSince !== null || peer.refusingUntil === Number.POSITIVE_INFINITY) continue;
     if (route.large && !peer.extension) continue;
@@ -84,13 +90,16 @@ export function findPlacement(core: Core, job: Job, route: Route, budget: Budget
 }
 
 /** The job's demand for resources, if a resident executor must exit before the job can start. Otherwise null. */
-export function evictionDemand(core: Core, job: Job, needs: Needs | null): Demand | null {
+export function evictionDemand(core: Core, job: Job, needs: Needs | null, budget: Budget): Demand | null {
   if (needs === null || core.residents.size === 0) return null;
   const borrows = lendersAmong(ancestorsOf(core, job), needs).length > 0;
   const demand = { needs: borrows ? { ...needs, uses: {} } : needs };
   const own = core.residents.get(needs.shared?.executor ?? '');
   const isLeaving = own !== undefined && own.load !== null && !own.isActive;
-  return isLeaving || blockingResidents(core, demand).length > 0 ? demand : null;
+  if (isLeaving || blockingResidents(core, demand).length > 0) return demand;
+  // Enough shares are free, but earlier work may wait for them, and leave this job those of an idle executor.
+  const planned = { ...demand, units: budget.plannedShares(demand.needs, job) };
+  return Object.keys(planned.units).length > 0 && blockingResidents(core, planned).length > 0 ? planned : null;
 }
 
 /**

@@ -4,6 +4,7 @@ import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
 import { NO_JOB } from '../model/hold.js';
 import { countOf, type Needs, unitsOf } from '../model/needs.js';
 import { processNeeds, type Resident } from '../model/resident.js';
+import { distinctUnits } from '../model/shares.js';
 import { blockingResidents, type Demand } from '../sharing/eviction.js';
 import { isBusy, rulesOf } from '../sharing/residents.js';
 import type { Core } from '../state.js';
@@ -73,7 +74,13 @@ export function loadsView(core: Core): Pick<ResourcesView, 'loads'> {
   const loads = [...core.residents.values()].flatMap(({ name, load, record }) => {
     if (load === null) return [];
     const limit = load.state === 'overdue' && { limit_ms: record.overdueMs ?? LOAD_WITHIN_MS };
-    return { executor: name, start_id: load.startId, state: load.state, units: load.units ?? {}, ...limit };
+    return {
+      executor: name,
+      start_id: load.startId,
+      state: load.state,
+      units: distinctUnits(load.units ?? {}),
+      ...limit,
+    };
   });
   return loads.length === 0 ? {} : { loads };
 }

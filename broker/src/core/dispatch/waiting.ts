@@ -74,7 +74,7 @@ function blockerView(core: Core, job: Job): WaitingView {
   const executor = peer?.name ?? peer?.runtimeId;
   const ancestors = ancestorsOf(core, job);
   const shortage = ancestors.length > 0 ? stepShortage(core, ancestors, needs) : budget.lack(needs, job);
-  const demand = blocker === null ? evictionDemand(core, job, needs) : null;
+  const demand = blocker === null ? evictionDemand(core, job, needs, budget) : null;
   if (demand !== null) return evictionView(core, demand);
   const pauses = blocker === 'executor' || blocker === 'paused' ? pausesOn(core, job, peer).map(labelOf) : [];
   if (pauses.length > 0)

@@ -1,6 +1,6 @@
 /**
- * Tracks the jobs of one round that would start if their executor had read its earlier `execute` messages. They keep
- * their resources and queue slots, so that later jobs for other executors do not overtake them.
+ * Tracks the jobs of one round that would start if their executor had registered, or had read its earlier `execute`
+ * messages. They keep their resources and queue slots, so that later jobs for other executors do not overtake them.
  */
 import type { Job } from '../model/job.js';
 import type { Needs } from '../model/needs.js';

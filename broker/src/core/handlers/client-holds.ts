@@ -13,11 +13,12 @@ import { dispatch } from '../dispatch/dispatch.js';
 import { awaitEnd, releaseHold } from '../jobs/holds.js';
 import { Hold, NO_JOB, type Position } from '../model/hold.js';
 import { type ExecutionTerms, NO_TERMS } from '../model/job.js';
-import { unitsOf } from '../model/needs.js';
+import { unitsOf, type Wanted } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
+import { fits } from '../model/shares.js';
 import { blockingResidents, type Demand, evictFor } from '../sharing/eviction.js';
 import { budgetAt, dropPositions, keepPositions, positionsOf } from '../sharing/hold-positions.js';
-import { freeUnits } from '../sharing/units.js';
+import { freeShares, wholeUnits } from '../sharing/units.js';
 import { after, type Core, hostTime, log, type RequestOf, refuse, reply } from '../state.js';
 
 type Request = RequestOf<'hold'>;
@@ -40,11 +41,12 @@ export function holdForClient(core: Core, peer: Peer, request: Request): void {
   const waiters = request.waiters ?? (request.waits === true ? [0] : []);
   const positions = positionsOf(core, key, waiters, demand.needs, present !== undefined);
   const [first = null] = positions.values();
-  const blocker = blockerOf(core, demand, first) ?? evictBlockingResidents(core, demand) ?? takenUnit(core, demand);
+  const wanted = { ...demand.needs, units: demand.units };
+  const blocker = blockerOf(core, wanted, first) ?? evictBlockingResidents(core, demand) ?? takenUnit(core, demand);
   // Do not queue a demand that exceeds the host's total resources, because it would block the jobs behind it.
   const isPossible = usesFault(demand.needs.uses, core.policy.resources) === undefined;
   const keepsWaiting = blocker !== null || request.waiters !== undefined;
-  if (isPossible && keepsWaiting) keepPositions(core, key, { ...demand, name: request.name, positions });
+  if (isPossible && keepsWaiting) keepPositions(core, key, { needs: wanted, name: request.name, positions });
   else dropPositions(core, key);
   if (blocker === null) keep(core, peer, request, demand, present);
   else if (present !== undefined) {
@@ -73,19 +75,19 @@ export function clientLeft(core: Core, { hold }: Peer): void {
 
 /**
  * Returns the resources that a client's hold takes. If a resource has named units and the request names none, the hold
- * takes them all, because the broker cannot choose which unit the client's work uses.
+ * takes them all, because the broker cannot choose which unit the client's work uses. It takes all shares of a unit.
  */
-function demandOf({ policy }: Core, request: Request): Demand {
+function demandOf(core: Core, request: Request): Demand {
   const named = Object.keys(request.uses).flatMap((name) => {
     const chosen = unitsOf(request.units, name);
-    const units = chosen.length > 0 ? chosen : policy.units.get(name);
-    return units === undefined ? [] : [[name, units] as const];
+    const units = chosen.length > 0 ? chosen : core.policy.units.get(name);
+    return units === undefined ? [] : [[name, wholeUnits(core, name, units)] as const];
   });
   const uses = { ...request.uses, ...Object.fromEntries(named.map(([name, units]) => [name, units.length])) };
   return { needs: { uses, exclusive: false }, units: named.length === 0 ? undefined : Object.fromEntries(named) };
 }
 
-function blockerOf(core: Core, { needs }: Demand, position: Position | null): string | null {
+function blockerOf(core: Core, needs: Wanted, position: Position | null): string | null {
   if (core.draining || core.degraded !== null) return 'the broker takes no work now';
   const fault = usesFault(needs.uses, core.policy.resources);
   if (fault !== undefined) return fault;
@@ -108,8 +110,8 @@ function evictBlockingResidents(core: Core, demand: Demand): string | null {
 
 function takenUnit(core: Core, { units = {} }: Demand): string | null {
   for (const [name, wanted] of Object.entries(units)) {
-    const free = freeUnits(core, name);
-    const taken = wanted.find((unit) => !free.includes(unit));
+    const free = freeShares(core, name);
+    const taken = wanted.find((unit) => !fits(wholeUnits(core, name, [unit]), free));
     if (taken !== undefined) return `resource ${name} has no free unit ${taken}`;
   }
   return null;

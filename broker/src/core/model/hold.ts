@@ -2,9 +2,8 @@
  * Defines holds and their waiters. A hold records the resources that one execution uses. It lasts until the work has
  * stopped or the hold expires, which may be long after the execution's job has ended.
  */
-import type { ResourceUnits } from '@reelhost/protocol/internal';
 import type { StoredExecution } from './job.js';
-import type { Needs } from './needs.js';
+import type { Wanted } from './needs.js';
 import type { Timer } from './timers.js';
 
 /**
@@ -27,8 +26,7 @@ export type HoldWaiter = Position & {
    * number that the client gave the operation.
    */
   readonly positions: ReadonlyMap<number, Position>;
-  readonly needs: Needs;
-  readonly units?: ResourceUnits | undefined;
+  readonly needs: Wanted;
   readonly timer: Timer | null;
 };
 

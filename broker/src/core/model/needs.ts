@@ -16,6 +16,9 @@ export interface Needs {
   readonly shared?: { readonly executor: string; readonly uses: ResourceCounts };
 }
 
+/** The needs of waiting work. A client names the units that it wants, and takes all their shares. */
+export type Wanted = Needs & { readonly units?: ResourceUnits | undefined };
+
 /** Reads the needs from validated job options or policy rules. */
 export function needsOf({ uses, exclusive = false }: TaskPolicy): Needs | null {
   if (uses === undefined && !exclusive) return null;

@@ -2,14 +2,16 @@
  * Tracks the host's free capacity during one round of dispatching. It subtracts the resources of running work, and
  * those that earlier jobs and clients wait for. So small jobs that arrive later cannot starve a large request.
  */
+import type { ResourceUnits } from '@reelhost/protocol/internal';
 import { type HoldWaiter, isAhead } from '../model/hold.js';
 import type { Job } from '../model/job.js';
-import { countOf, type Needs, ownCount } from '../model/needs.js';
+import { countOf, type Needs, ownCount, type Wanted } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 import { idleCoordinators } from './coordinators.js';
+import { SharePlan } from './share-plan.js';
 import { overtakes, type Waiter } from './turns.js';
-import { awaitedNeeds, awaitedOfResident, countedNeeds } from './units.js';
+import { awaitedNeeds, awaitedOfResident, countedNeeds, type Holder, holderOf, isCountable } from './units.js';
 
 /** Whether a whole-host job would have to wait. */
 export function hasRunningWork(core: Core): boolean {
@@ -21,7 +23,7 @@ export type Counts = (executionId: string) => boolean;
 
 export const EVERYTHING: Counts = () => true;
 
-type Share = Waiter & { readonly needs: Needs };
+type Entry = Waiter & { readonly needs: Wanted };
 
 export class Budget {
   /**
@@ -31,9 +33,13 @@ export class Budget {
   readonly awaited = new Set<Peer>();
   readonly #taken = new Map<string, number>();
   /** The waiting jobs and clients whose resources have been subtracted. A resident executor's job may overtake them. */
-  readonly #waiters: Share[] = [];
+  readonly #waiters: Entry[] = [];
   /** The running and waiting work that shares a resident executor's resources. `#taken` leaves it out. */
-  readonly #sharers: Share[] = [];
+  readonly #sharers: Entry[] = [];
+  /** The running work, and the waiting work in its order, for the resources that need a {@link SharePlan}. */
+  readonly #running: Holder[] = [];
+  readonly #line: Entry[] = [];
+  readonly #countable = new Map<string, boolean>();
   readonly #passed = new Set<HoldWaiter>();
   /** The number of jobs in each queue that wait only for their executor to start. */
   readonly #reserved = new Map<string, number>();
@@ -43,15 +49,28 @@ export class Budget {
     private readonly core: Core,
     counts = EVERYTHING,
   ) {
-    for (const [id, { run }] of core.holds) if (counts(id)) this.take(countedNeeds(core, run.terms));
+    for (const [id, hold] of core.holds) if (counts(id)) this.hold(holderOf(hold));
+  }
+
+  /** Subtracts the resources of running work. */
+  hold(holder: Holder): void {
+    const needs = countedNeeds(this.core, holder);
+    if (needs === null) return;
+    this.#running.push(holder);
+    this.#count(needs);
   }
 
   /**
-   * Subtracts `needs` from the budget. For work that is still waiting, also pass its job or its hold request, so that a
-   * resident executor's job can overtake it.
+   * Subtracts the needs of waiting work. Also pass its job or its hold request if a resident executor's job may
+   * overtake it.
    */
-  take(needs: Needs | null, job?: Job, request?: HoldWaiter): void {
+  take(needs: Wanted | null, job?: Job, request?: HoldWaiter): void {
     if (needs === null) return;
+    this.#line.push({ needs, job, request });
+    this.#count(needs, job, request);
+  }
+
+  #count(needs: Needs, job?: Job, request?: HoldWaiter): void {
     if (needs.shared !== undefined) return void this.#sharers.push({ needs, job, request });
     if (job !== undefined || request !== undefined) this.#waiters.push({ needs, job, request });
     this.#isHostTaken ||= needs.exclusive;
@@ -81,7 +100,7 @@ export class Budget {
   /**
    * Returns the shortage that blocks these needs, if any. `host` means that this or other work needs the whole host.
    */
-  lack(needs: Needs | null, job?: Job): 'host' | 'resource' | null {
+  lack(needs: Wanted | null, job?: Job): 'host' | 'resource' | null {
     if (this.#isHostTaken || this.#sharersBefore(needs, job).some(({ exclusive }) => exclusive)) return 'host';
     if (needs === null) return null;
     if (needs.exclusive) {
@@ -91,15 +110,33 @@ export class Budget {
   }
 
   /** The resources of which too little is left. */
-  scarce(needs: Needs, job?: Job): string[] {
+  scarce(needs: Wanted, job?: Job): string[] {
     const { resources } = this.core.policy;
     const all = [...this.#sharersBefore(needs, job), needs];
     const awaited = this.#requestsBefore(needs, job).flatMap((request) => awaitedOfResident(this.core, request, needs));
     const overtaken = this.#overtakenBy(needs, job);
     return Object.keys(needs.uses).filter((name) => {
+      if (awaited.includes(name)) return true;
+      if (!this.#isCountable(name)) return this.#plan(name, needs, job) === undefined;
       const taken = (this.#taken.get(name) ?? 0) - totalOf(overtaken, name);
-      return taken + totalOf(all, name) > countOf(resources, name) || awaited.includes(name);
+      return taken + totalOf(all, name) > countOf(resources, name);
     });
+  }
+
+  /** The shares that work should get, for each resource of which it cannot take just any free ones. */
+  plannedShares(needs: Needs, job?: Job): ResourceUnits {
+    const names = Object.keys(needs.uses).filter((name) => !this.#isCountable(name));
+    return Object.fromEntries(names.map((name) => [name, this.#plan(name, needs, job) ?? []]));
+  }
+
+  #isCountable(name: string): boolean {
+    if (!this.#countable.has(name)) this.#countable.set(name, isCountable(this.core, name));
+    return this.#countable.get(name) === true;
+  }
+
+  #plan(name: string, needs: Wanted, job: Job | undefined): string[] | undefined {
+    const earlier = this.#line.flatMap((other) => (overtakes(this.core, { job, needs }, other) ? [] : other.needs));
+    return new SharePlan(this.core, name, this.#running).placeBehind(earlier, needs);
   }
 
   #overtakenBy(needs: Needs, job: Job | undefined): Needs[] {

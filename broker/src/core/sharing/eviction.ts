@@ -3,13 +3,15 @@
  * the next work is chosen. The chosen work still starts only when the processes that hold its resources have exited.
  */
 import type { ResourceUnits } from '@reelhost/protocol/internal';
-import { countOf, type Needs, sharedUnits } from '../model/needs.js';
-import { processNeeds, type Resident } from '../model/resident.js';
+import { countOf, type Needs, unitsOf } from '../model/needs.js';
+import type { Resident } from '../model/resident.js';
+import { fits } from '../model/shares.js';
 import type { Core } from '../state.js';
 import { Budget } from './budget.js';
 import { connectionsOf, isBusy, mayUnload, unload } from './residents.js';
+import { freeShares, holderOf, processesOf } from './units.js';
 
-/** The resources that waiting work requests. If `units` is set, the work can use only those units. */
+/** The resources that waiting work requests. If `units` is set, the work needs just those shares. */
 export type Demand = { readonly needs: Needs; readonly units?: ResourceUnits | undefined };
 
 /** The resident executors in `among` that hold resources which the waiting work lacks. */
@@ -20,15 +22,26 @@ export function blockingResidents(
 ): Resident[] {
   if (among.length === 0) return [];
   const budget = new Budget(core);
-  for (const { name, load } of among) if (load !== null) budget.take(processNeeds(name, load.uses));
+  const processes = processesOf(among);
+  for (const process of processes) budget.hold(process);
   const scarce = budget.scarce(needs);
+  const lacking = Object.entries(units ?? {}).map(([resource, wanted]) => {
+    const free = freeShares(core, resource, [...[...core.holds.values()].map(holderOf), ...processes]);
+    const lacks = (unit: string): boolean =>
+      !fits(
+        wanted.filter((each) => each === unit),
+        free,
+      );
+    return { resource, lacks };
+  });
   return among.filter((resident) => {
     const { name, load } = resident;
     if (load === null || name === needs.shared?.executor) return false;
     // A whole-host job needs every idle resident executor to exit. A busy executor must exit only if it holds needed
     // resources. Its jobs may just be waiting for their steps, and a whole-host step may run beside such jobs.
     if (needs.exclusive && !isBusy(core, resident)) return true;
-    return scarce.some((each) => countOf(load.uses, each) > 0) || sharedUnits(units, load.units).length > 0;
+    if (scarce.some((each) => countOf(load.uses, each) > 0)) return true;
+    return lacking.some(({ resource, lacks }) => unitsOf(load.units, resource).some(lacks));
   });
 }
 

@@ -7,6 +7,7 @@ import { mergeNeeds, type Needs, NO_RULES, Policy } from '../model/needs.js';
 import { allowedSilenceMs, type Peer } from '../model/peer.js';
 import { processNeeds } from '../model/resident.js';
 import { type Core, type RequestRef, refuse, reply } from '../state.js';
+import { awaitNewTasks } from './awaited-tasks.js';
 import { executorNeeds } from './file-ops.js';
 import { reconcileKeptOps } from './kept-ops.js';
 import { forgetRemovedExecutors } from './paused-executors.js';
@@ -25,6 +26,8 @@ export function reloadPolicy(core: Core, peer: Peer, request: RequestRef): void 
   forgetRemovedExecutors(core, before);
   reconcileStandby(core);
   for (const { placeholder } of core.standby.values()) identify(core, placeholder);
+  awaitNewTasks(core, before);
+  for (const placeholder of core.awaitedTasks.values()) identify(core, placeholder);
   for (const execution of core.executions.values()) renewTerms(core, execution);
   registryChanged(core);
   reply(core, peer, 'accepted', request.request_id, '');

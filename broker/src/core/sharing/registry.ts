@@ -209,6 +209,7 @@ export function serve(core: Core, peer: Peer, task: string, declaration: TaskDec
     servers = { owners: new Set(), others: new Set() };
     core.servers.set(task, servers);
   }
+  core.awaitedTasks.delete(task);
   peer.tasks.set(task, declaration);
   const isOwner = declaration.ops !== null;
   servers[isOwner ? 'owners' : 'others'].add(peer);

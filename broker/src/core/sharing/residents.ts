@@ -15,6 +15,7 @@ import { type Needs, NO_RULES, type Rules } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import { type Load, Resident, type ResidentRecord } from '../model/resident.js';
 import { after, type Core, hostTime, log } from '../state.js';
+import type { Budget } from './budget.js';
 import { declaredTasks, isExecutorPaused } from './paused-executors.js';
 import { registryChanged, withdraw } from './registry.js';
 import { serversOf } from './servers.js';
@@ -139,11 +140,11 @@ export function mayLoad(core: Core, resident: Resident): boolean {
 /**
  * Gives the executor its hold, which makes the supervisor start a process. The caller must have checked the capacity.
  */
-export function beginLoad(core: Core, resident: Resident): void {
+export function beginLoad(core: Core, resident: Resident, budget: Budget): void {
   const rules = rulesOf(core, resident);
   const needs = rules.needs as Needs;
   const times = { since: hostTime(core), grantedAt: core.now.wall, startMs: 0 };
-  const held = { uses: needs.uses, units: pickUnits(core, needs) };
+  const held = { uses: needs.uses, units: pickUnits(core, needs, budget.plannedShares(needs)) };
   record(core, resident, { load: { startId: rules.start_id as string, state: 'loading', ...times, ...held } });
   log(core, 'info', 'resident.loading', { name: resident.name, units: held.units });
   core.dispatchWanted = true;

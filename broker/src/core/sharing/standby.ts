@@ -15,7 +15,7 @@ import { hasFault, isExecutorPaused, isSupervised, rememberedTasks } from './pau
 import { endStandby, needsLiveRegistry, registryChanged, serve } from './registry.js';
 
 /** How long a standby executor may take to start. After that its jobs have no executor, and block no later job. */
-const START_TIMEOUT_MS = 30_000;
+export const START_TIMEOUT_MS = 30_000;
 /** How long a paused executor stays idle. It may register its tasks in several messages. */
 const PAUSED_IDLE_MS = 500;
 /** The connection id of a placeholder. No real connection has it. */

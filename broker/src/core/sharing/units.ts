@@ -1,27 +1,50 @@
 /**
  * Decides which units of a resource, such as GPU `0`, an execution gets. They are stored in its `ExecutionTerms`, so
- * they are as durable as its hold and never change while it runs.
+ * they are as durable as its hold and never change while it runs. The terms name a unit once for each share.
  *
  * A reload of the policy may change the list of units while executions run:
  *
- * - If a unit in use is removed from the list, its execution takes no capacity from the remaining units.
+ * - If a unit in use is removed or loses shares, its executions take no capacity from the other units.
  * - If a resource gets named units for the first time, its running executions have none. They probably use the default
  *   device, so the first free units are kept for them.
  */
 import type { ResourceUnits } from '@reelhost/protocol/internal';
-import type { HoldWaiter } from '../model/hold.js';
+import { type Hold, type HoldWaiter, NO_JOB } from '../model/hold.js';
 import type { ExecutionTerms } from '../model/job.js';
-import { countOf, type Needs, ownCount, sharedUnits, unitsOf } from '../model/needs.js';
+import { countOf, type Needs, ownCount, sharedUnits, unitsOf, type Wanted } from '../model/needs.js';
+import { processNeeds, type Resident } from '../model/resident.js';
+import { chooseShares, countShares, fits, listShares, type Shares, without } from '../model/shares.js';
 import type { Core } from '../state.js';
+
+/** An execution, a client or a resident executor's process that holds resources. */
+export type Holder = Pick<ExecutionTerms, 'needs' | 'units' | 'lenders'> & { readonly isClient?: boolean };
+
+export function holderOf({ run, jobId }: Hold): Holder {
+  return jobId === NO_JOB ? { ...run.terms, isClient: true } : run.terms;
+}
+
+/** The processes of those resident executors that have one. */
+export function processesOf(residents: Iterable<Resident>): Holder[] {
+  return [...residents].flatMap(({ name, load }) => (load === null ? [] : { needs: processNeeds(name, load.uses) }));
+}
+
+function allHolders(core: Core): Holder[] {
+  return [...[...core.holds.values()].map(holderOf), ...processesOf(core.residents.values())];
+}
 
 /**
  * Picks free units for `needs`, after the caller has checked the capacity. Undefined if no resource has named units.
+ * @param planned the shares that `Budget` has chosen, because no earlier work waits for them
  */
-export function pickUnits(core: Core, needs: Needs): ResourceUnits | undefined {
+export function pickUnits(core: Core, needs: Needs, planned: ResourceUnits): ResourceUnits | undefined {
   const picked = Object.keys(needs.uses).flatMap((name) => {
     const shared = unitsOf(residentUnits(core, needs), name);
     if (!core.policy.units.has(name) && shared.length === 0) return [];
-    return [[name, [...shared, ...unitsForJobs(core, name).slice(0, ownCount(needs, name))]] as const];
+    const free = freeShares(core, name);
+    let own = unitsOf(planned, name);
+    if (own.length === 0 || !fits(own, free))
+      own = chooseShares(listedShares(core, name), free, ownCount(needs, name), shared);
+    return [[name, [...shared, ...own]] as const];
   });
   return picked.length === 0 ? undefined : Object.fromEntries(picked);
 }
@@ -34,47 +57,72 @@ function residentUnits(core: Core, needs: Needs | null): ResourceUnits | undefin
  * Checks whether a waiting client wants units that a resident executor holds, and returns the names of the affected
  * resources. `needs.shared` names the executor.
  */
-export function awaitedOfResident(core: Core, { units }: HoldWaiter, needs: Needs | null): string[] {
-  return sharedUnits(units, residentUnits(core, needs));
+export function awaitedOfResident(core: Core, waiter: HoldWaiter, needs: Needs | null): string[] {
+  return sharedUnits(waiter.needs.units, residentUnits(core, needs));
 }
 
-/** The units that an execution holds beyond those of its executor. */
-export function ownUnits(core: Core, { units, needs }: ExecutionTerms, name: string): string[] {
-  return unitsOf(units, name).filter((unit) => !unitsOf(residentUnits(core, needs), name).includes(unit));
+/** The shares that an execution holds beyond those of its executor. */
+export function ownUnits(core: Core, { units, needs }: Holder, name: string): string[] {
+  return listShares(without(countShares(unitsOf(units, name)), unitsOf(residentUnits(core, needs), name)));
 }
 
-/** The free units. Those that a client waits for come last, because the client cannot use others, and a job can. */
-function unitsForJobs(core: Core, name: string): string[] {
-  const awaited = new Set([...core.holdWaiters.values()].flatMap(({ units }) => unitsOf(units, name)));
-  return freeUnits(core, name).sort((a, b) => Number(awaited.has(a)) - Number(awaited.has(b)));
+/** All shares of a resource. The units that a client waits for come last, because it cannot use others, and a job can. */
+export function listedShares(core: Core, name: string): Shares {
+  const awaited = new Set([...core.holdWaiters.values()].flatMap(({ needs }) => unitsOf(needs.units, name)));
+  const listed = core.policy.units.get(name) ?? [];
+  return countShares(listed.toSorted((a, b) => Number(awaited.has(a)) - Number(awaited.has(b))));
 }
 
-export function freeUnits(core: Core, name: string): string[] {
-  const free = new Set(core.policy.units.get(name));
+/** All shares of these units. A unit that the policy does not list has one. */
+export function wholeUnits(core: Core, name: string, units: readonly string[]): string[] {
+  const all = countShares(core.policy.units.get(name) ?? []);
+  return listShares(new Map(units.map((unit) => [unit, all.get(unit) ?? 1])));
+}
+
+/** The shares that `holders` have, and how many more they count without a unit. */
+function heldShares(core: Core, name: string, holders: readonly Holder[]): { held: string[]; unnamed: number } {
+  const held: string[] = [];
   let unnamed = 0;
-  const take = (count: number, held: readonly string[]): void => {
-    for (const unit of held) free.delete(unit);
-    unnamed += count - held.length;
-  };
-  for (const {
-    run: { terms },
-  } of core.holds.values()) {
-    if (lenderOf(core, terms) === undefined)
-      take(terms.needs === null ? 0 : ownCount(terms.needs, name), ownUnits(core, terms, name));
+  const residents = new Set<string>();
+  for (const holder of holders) {
+    const { needs, isClient } = holder;
+    if (needs === null || lenderOf(core, holder) !== undefined) continue;
+    const own = ownUnits(core, holder, name);
+    // A client keeps its whole unit, even if a reload has given that more shares.
+    held.push(...own, ...(isClient ? listShares(without(countShares(wholeUnits(core, name, own)), own)) : []));
+    unnamed += Math.max(0, ownCount(needs, name) - own.length);
+    if (needs.shared !== undefined) residents.add(needs.shared.executor);
   }
-  for (const { load } of core.residents.values())
-    if (load !== null) take(countOf(load.uses, name), unitsOf(load.units, name));
-  return [...free].slice(unnamed);
+  for (const executor of residents) {
+    const load = core.residents.get(executor)?.load;
+    held.push(...unitsOf(load?.units, name));
+    unnamed += countOf(load?.uses ?? {}, name) - unitsOf(load?.units, name).length;
+  }
+  return { held, unnamed };
+}
+
+export function freeShares(core: Core, name: string, holders: readonly Holder[] = allHolders(core)): Shares {
+  const { held, unnamed } = heldShares(core, name, holders);
+  const free = without(countShares(core.policy.units.get(name) ?? []), held);
+  return without(free, listShares(free).slice(0, unnamed));
+}
+
+/** Whether any free share of a resource is as good as any other, so that it is enough to count them. */
+export function isCountable(core: Core, name: string): boolean {
+  const listed = core.policy.units.get(name);
+  if (listed === undefined) return true;
+  const all = countShares(listed);
+  return all.size === listed.length && fits(heldShares(core, name, allHolders(core)).held, all);
 }
 
 /**
  * The resources that later jobs must leave for a client that waits for a hold. If the client asks for particular units,
  * only the free ones among them count.
  */
-export function awaitedNeeds(core: Core, { needs, units = {} }: HoldWaiter): Needs {
+export function awaitedNeeds(core: Core, { needs }: HoldWaiter): Wanted {
   const uses = { ...needs.uses };
-  for (const [name, wanted] of Object.entries(units)) {
-    uses[name] = freeUnits(core, name).filter((unit) => wanted.includes(unit)).length;
+  for (const [name, wanted] of Object.entries(needs.units ?? {})) {
+    uses[name] = listShares(freeShares(core, name)).filter((unit) => wanted.includes(unit)).length;
   }
   return { ...needs, uses };
 }
@@ -83,7 +131,7 @@ export function awaitedNeeds(core: Core, { needs, units = {} }: HoldWaiter): Nee
  * The id of the nearest ancestor execution that still holds the resources which a step borrows. An ancestor that has
  * released its resources to wait for other jobs is skipped.
  */
-export function lenderOf(core: Core, { lenders }: ExecutionTerms): string | undefined {
+export function lenderOf(core: Core, { lenders }: Holder): string | undefined {
   // Having a hold is not enough. An ancestor that has released its resources gets an empty hold while it is stopping.
   return lenders?.find((id) => (core.holds.get(id)?.run.terms.needs ?? null) !== null);
 }
@@ -92,7 +140,7 @@ export function lenderOf(core: Core, { lenders }: ExecutionTerms): string | unde
  * The part of an execution's needs that counts against the current capacity. Borrowed resources do not count, nor do
  * units that the policy no longer lists.
  */
-export function countedNeeds(core: Core, terms: ExecutionTerms): Needs | null {
+export function countedNeeds(core: Core, terms: Holder): Needs | null {
   const { policy } = core;
   const { needs, units } = terms;
   if (needs !== null && lenderOf(core, terms) !== undefined) return { ...needs, uses: {} };

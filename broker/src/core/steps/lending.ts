@@ -7,6 +7,7 @@ import { executionOf } from '../jobs/executions.js';
 import type { Execution } from '../model/execution.js';
 import type { ExecutionTerms, Job } from '../model/job.js';
 import { countOf, type Needs, unitsOf } from '../model/needs.js';
+import { chooseShares, countShares, fits, listShares, without } from '../model/shares.js';
 import { Budget, type Counts, EVERYTHING } from '../sharing/budget.js';
 import { freeSlots } from '../sharing/coordinators.js';
 import { needsOn } from '../sharing/policy.js';
@@ -106,9 +107,25 @@ function loansOf(core: Core, { executionId }: Execution, counts: Counts): Execut
 export function scarceForStep(core: Core, ancestors: Ancestors, needs: Needs, counts = EVERYTHING): string[] {
   const [lender] = lendersAmong(ancestors, needs);
   if (lender === undefined) return new Budget(core, counts).scarce(needs);
-  const all = [needs, ...loansOf(core, lender, counts).map((terms) => terms.needs)];
-  const wanted = (name: string): number => all.reduce((sum, each) => sum + countOf(each?.uses ?? {}, name), 0);
-  return Object.keys(needs.uses).filter((name) => wanted(name) > countOf(lender.terms.needs?.uses ?? {}, name));
+  const loans = loansOf(core, lender, counts);
+  const all = [needs, ...loans.map((terms) => terms.needs)];
+  return Object.keys(needs.uses).filter((name) => {
+    const held = countOf(lender.terms.needs?.uses ?? {}, name);
+    if (all.reduce((sum, each) => sum + countOf(each?.uses ?? {}, name), 0) > held) return true;
+    const isNamed = unitsOf(lender.terms.units, name).length === held;
+    return isNamed && sharesToLend(lender, loans, needs, name).length < countOf(needs.uses, name);
+  });
+}
+
+/** The shares that a step would borrow, as far as they are free. */
+function sharesToLend(lender: Execution, loans: readonly ExecutionTerms[], needs: Needs, name: string): string[] {
+  const all = countShares(unitsOf(lender.terms.units, name));
+  const free = without(
+    all,
+    loans.flatMap(({ units }) => unitsOf(units, name)),
+  );
+  const chosen = chooseShares(all, free, countOf(needs.uses, name));
+  return fits(chosen, free) ? chosen : listShares(free).filter((unit) => chosen.includes(unit));
 }
 
 /**
@@ -139,14 +156,18 @@ function onlyWaits(core: Core, execution: Execution | undefined): boolean {
 }
 
 /** Picks the units for a starting job, from its lender if it has one, and otherwise from the host's free units. */
-export function takeResources(core: Core, job: Job, needs: Needs): Pick<ExecutionTerms, 'units' | 'lenders'> {
+export function takeResources(
+  core: Core,
+  job: Job,
+  needs: Needs,
+  budget: Budget,
+): Pick<ExecutionTerms, 'units' | 'lenders'> {
   const [lender] = lendersAmong(ancestorsOf(core, job), needs);
-  if (lender === undefined) return { units: pickUnits(core, needs) };
+  if (lender === undefined) return { units: pickUnits(core, needs, budget.plannedShares(needs, job)) };
   const loans = loansOf(core, lender, EVERYTHING);
-  const picked = Object.entries(needs.uses).flatMap(([name, count]) => {
-    const lent = loans.flatMap(({ units }) => unitsOf(units, name));
-    const free = unitsOf(lender.terms.units, name).filter((unit) => !lent.includes(unit));
-    return free.length === 0 ? [] : [[name, free.slice(0, count)] as const];
+  const picked = Object.keys(needs.uses).flatMap((name) => {
+    const shares = sharesToLend(lender, loans, needs, name);
+    return shares.length === 0 ? [] : [[name, shares] as const];
   });
   return {
     units: picked.length === 0 ? undefined : Object.fromEntries(picked),
