@@ -29,7 +29,9 @@ const IMPLIED_EXECUTORS: ReadonlyMap<string, string> = new Map([
  */
 export function findParts(wanted: string, names: readonly string[]): PartTest | undefined {
   const isFull: PartTest = (name) => name === wanted || blockOf(name) === wanted;
-  const isShort: PartTest = (name) => shortName(name) === wanted || executorOf(name) === wanted;
+  // A first process has no number if the executor has had no other before a reload.
+  const isFirst: PartTest = (name) => name === `executor ${shortName(name)}` && wanted === `${shortName(name)}.1`;
+  const isShort: PartTest = (name) => shortName(name) === wanted || executorOf(name) === wanted || isFirst(name);
   const isNamed = names.some(isFull) ? isFull : isShort;
   const blocks = [...new Set(names.filter(isNamed).map(blockOf))];
   if (blocks.length > 1)

@@ -30,7 +30,8 @@ export async function targetNamed(wanted: string, host: RunningHost): Promise<Pa
   const executor = name.slice('executor '.length).replaceAll(' ', '.');
   const whole = withoutProcessNumber(executor);
   // Only the name of a whole executor also selects a process that the executor does not have.
-  return { kind: 'executor', name: isWanted(`executor ${whole} 0`) ? whole : executor };
+  if (isWanted(`executor ${whole} 0`)) return { kind: 'executor', name: whole };
+  return { kind: 'executor', name: executor === whole ? `${whole}.1` : executor };
 }
 
 /**

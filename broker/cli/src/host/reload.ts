@@ -10,7 +10,7 @@ import { inspect } from '../client/connect/connection.js';
 import { ANSWER_WITHIN_MS, askBroker, readExecutor, refuseOldHost } from '../client/health/broker-status.js';
 import { editedScriptWarnings } from '../client/health/edited-scripts.js';
 import { ignoredTableWarnings } from '../client/health/ignored-tables.js';
-import { awaitsFirstStart, isConnected } from '../client/health/part-troubles.js';
+import { awaitsFirstStart, configChanged, isConnected } from '../client/health/part-troubles.js';
 import { printSetupWarnings } from '../client/health/setup-warnings.js';
 import { withheldOfferWarning } from '../client/health/withheld-offers.js';
 import { isRegistering, reportedFaults } from '../client/host/ffmpeg-fault.js';
@@ -19,6 +19,7 @@ import { askUp, type UpChanges, type UpRequest } from '../client/host/requests.j
 import { drainRiskLines, failedRunLines, lostWorkspaceLines } from '../client/jobs/interruption-effects.js';
 import { readRemoteJobs } from '../client/state-dir/bridge-status.js';
 import { isUpAlive, isUpStopping, readUpStatus, type UpPartStatus } from '../client/state-dir/status-file.js';
+import { hasOtherText } from '../config/config-source.js';
 import type { PathOptions } from '../config/paths.js';
 import { textOf } from '../core/json-fields.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -94,6 +95,10 @@ async function change(request: UpRequest, options: ChangeOptions): Promise<numbe
     });
   else print(...describe(changes, left));
   if (request.type === 'reload') await warnOfIgnoredEdits(stateDir);
+  else if (up.source !== undefined && hasOtherText(up.source) === true) {
+    const { message, fix } = configChanged(up.source);
+    printNotice(`warning: ${message}, and restart keeps the old settings; ${fix}`);
+  }
   return left.some(({ state }) => state === 'failed') ? ExitCode.unhealthy : ExitCode.done;
 }
 

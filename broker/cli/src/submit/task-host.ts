@@ -134,8 +134,12 @@ export async function lookUpTask(client: BrokerClient, task: string, awaitsAny =
     const own = all.filter(({ name }) => name === `task ${task}`);
     const servers = runtimes.filter(({ tasks }) => Object.hasOwn(tasks, task));
     if (servers.length > 0) {
-      const { required, placeholders, inputs, demands, hasStdin, sentTo, sentPaths } =
-        servers.at(-1)?.tasks[task]?.attributes ?? {};
+      // A task that is about to restart takes no new job, so what it has registered does not apply to one.
+      const attributes =
+        up !== null && own.some(({ leavesAfter }) => leavesAfter) && isUpAlive(up) && !up.stopping
+          ? await (await import('./next-definition.js')).nextAttributes(task, up)
+          : servers.at(-1)?.tasks[task]?.attributes;
+      const { required, placeholders, inputs, demands, hasStdin, sentTo, sentPaths } = attributes ?? {};
       const facts = {
         ...{ up, isUnknown: false, isNamed: true, isForeign: servers.some(({ foreign }) => foreign) },
         parts: all.filter(({ executor }) => executor !== undefined && servers.some(({ name }) => name === executor)),

@@ -1,5 +1,5 @@
 /** Parses and validates a `[[task]]`, for the configuration and the command executor. */
-import { readJobPlaceholder } from './job-placeholders.js';
+import { type AfterPlaceholder, demandsOf, type JobDemands, readJobPlaceholder } from './job-placeholders.js';
 
 /**
  * A placeholder in a task's command: `{name}`, or `{name:path}` if the value is to be made an absolute path. A name
@@ -52,6 +52,38 @@ export function placeholdersOf(command: readonly string[]): string[] {
 /** The names of `{uses.…}` and `{after.…}` in arguments, paths or variables, each once. */
 export function jobPlaceholdersOf(templates: readonly string[]): string[] {
   return namesOf(templates.flatMap(parseVariable));
+}
+
+/** The parts of a task's definition that say what its jobs must bring. */
+export interface TaskTemplates {
+  /** The command without its program. */
+  readonly templates: readonly string[];
+  readonly outputs?: readonly string[] | undefined;
+  readonly variables: Readonly<Record<string, string>>;
+  readonly defaults: object;
+  readonly inputs: readonly string[];
+  readonly stdin?: AfterPlaceholder | undefined;
+}
+
+/** The attributes of a task against which `submit` checks a job. */
+export function argumentAttributes(task: TaskTemplates): {
+  placeholders: string[];
+  required: string[];
+  inputs?: string[];
+  demands?: JobDemands;
+  hasStdin?: true;
+} {
+  const placeholders = placeholdersOf(task.templates);
+  const ofJob = jobPlaceholdersOf([...task.templates, ...(task.outputs ?? []), ...Object.values(task.variables)]);
+  return {
+    placeholders,
+    required: placeholders.filter((name) => !Object.hasOwn(task.defaults, name)),
+    // Accept the input arguments even if the command has no placeholder for them, because a program can find these
+    // files by itself.
+    ...(task.inputs.length > 0 && { inputs: ['file', ...task.inputs] }),
+    ...((ofJob.length > 0 || task.stdin !== undefined) && { demands: demandsOf(ofJob, task.stdin) }),
+    ...(task.stdin !== undefined && { hasStdin: true }),
+  };
 }
 
 function namesOf(parts: readonly (string | Placeholder)[]): string[] {

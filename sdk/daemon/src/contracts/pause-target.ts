@@ -17,7 +17,9 @@ export function withoutProcessNumber(executor: string): string {
   return executor.replace(/\.\d+$/, '');
 }
 
-/** Whether a pause applies to the executor process that the broker knows by this name. */
+/** Whether a pause applies to the executor process that the broker knows by this name. `stt` is also `stt.1`. */
 export function pausesExecutor({ kind, name }: PauseTarget, executor: string | null | undefined): boolean {
-  return kind === 'executor' && !!executor && (name === executor || name === withoutProcessNumber(executor));
+  return (
+    kind === 'executor' && !!executor && [executor, `${executor}.1`, withoutProcessNumber(executor)].includes(name)
+  );
 }

@@ -56,7 +56,7 @@ async function reload({ host, status, watches, log, planOf, reread }: RequestDep
   const { file, source } = host.plan.config;
   if (reread === undefined || source === undefined)
     throw new CommandError(ExitCode.usage, `"${file}" has no configuration file to reload`);
-  const next = planOf(await reread());
+  const next = planOf({ ...(await reread()), formerParts: host.plan.parts.map(({ name }) => name) });
   const changes = await checkReload(host.plan, next, (reason, part) =>
     log('warn', 'up.part_unchecked', { part, reason }),
   );

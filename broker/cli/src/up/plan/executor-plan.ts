@@ -91,10 +91,19 @@ function processesOf(config: UpConfig): { readonly block: ExecutorConfig; readon
   const processes = executorBlocks(config).flatMap((block) =>
     Array.from({ length: block.count }, (_, at) => ({
       block,
-      name: block.count === 1 ? block.name : `${block.name} ${at + 1}`,
+      name: at === 0 ? firstName(block, config) : `${block.name} ${at + 1}`,
     })),
   );
   return withOwnNames(processes);
+}
+
+/**
+ * An executor's first process has a number only if there are others. But it keeps its name when a reload changes
+ * `count`, because a new name would replace it.
+ */
+function firstName({ name, count }: ExecutorConfig, { formerParts = [] }: UpConfig): string {
+  const [usual, other] = count === 1 ? [name, `${name} 1`] : [`${name} 1`, name];
+  return formerParts.includes(`executor ${other}`) && !formerParts.includes(`executor ${usual}`) ? other : usual;
 }
 
 function brokerName(process: string): string {

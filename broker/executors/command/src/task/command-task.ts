@@ -1,8 +1,7 @@
 /** Runs a program as a task. A job ends only when the program and everything that it started are gone. */
 
 import { basename } from 'node:path';
-import { jobPlaceholdersOf, placeholdersOf } from '@reelhost/daemon/contracts/command-task';
-import { demandsOf } from '@reelhost/daemon/contracts/job-placeholders';
+import { argumentAttributes } from '@reelhost/daemon/contracts/command-task';
 import { watchChanges } from '@reelhost/daemon/fs/program-output';
 import {
   type JsonObject,
@@ -56,22 +55,14 @@ const START_PROBLEMS: Readonly<Record<string, string>> = {
 };
 
 export function commandTask(task: CommandTask, host: TaskHost): TaskDefinition {
-  const placeholders = placeholdersOf(task.templates);
-  const ofJob = jobPlaceholdersOf([...task.templates, ...(task.outputs ?? []), ...Object.values(task.variables)]);
-  const demands = (ofJob.length > 0 || task.stdin !== undefined) && { demands: demandsOf(ofJob, task.stdin) };
-  // Accept the input arguments even if the command has no placeholder for them, because a program can find these files
-  // by itself.
-  const inputs = task.inputs.length === 0 ? [] : ['file', ...task.inputs];
+  const declared = argumentAttributes(task);
+  const { placeholders, inputs = [] } = declared;
   const scripts = new ScriptPool();
   return {
     idempotent: task.idempotent,
     maxTimeoutMs: task.maxTimeoutMs,
     attributes: {
-      placeholders,
-      required: placeholders.filter((name) => !Object.hasOwn(task.defaults, name)),
-      ...(inputs.length > 0 && { inputs }),
-      ...demands,
-      ...(task.stdin !== undefined && { hasStdin: true }),
+      ...declared,
       ...(task.sandbox !== undefined && { isSandboxed: true }),
       keepsResults: true,
     },
