@@ -37,6 +37,7 @@ export class RandomResidents {
   readonly #parents = new Map<string, string | undefined>();
   #relay: 'idle' | 'waiting' | 'holding' = 'idle';
   #pids = 1;
+  #checked = 0;
 
   /** `turns`: the `turn_ms` of some executors. `shares`: a list of units with repeats. */
   constructor(
@@ -203,13 +204,8 @@ export class RandomResidents {
       ...work.flatMap((each) => each.units.filter((unit) => !isLent(each, unit))),
       ...(this.#relay === 'holding' ? ['0'] : []),
     ];
-    // A program does not learn how its shares are spread, so the broker's account of them is checked too.
-    const { holders } = this.#host
-      .ask('inspect', { what: 'resources' })
-      .data.resources.find(({ name }) => name === 'gpu');
-    for (const { count, units } of holders) assert.equal(units.length, count, 'a share has no unit');
-    for (const list of [held, holders.flatMap(({ units }) => units)])
-      assert(fits(list, countShares([...this.#gpus, 'd'])), 'a unit has more holders than shares');
+    assert(fits(held, countShares([...this.#gpus, 'd'])), 'a unit has more holders than shares');
+    if (this.shares !== undefined && this.#checked < this.starts + this.loads) this.#checkShares();
     if (this.#relay === 'holding') assert.equal(countShares(held).get('0'), 1, 'a client shares its unit');
     const alone = work.find(
       ({ job_id, exclusive, steps }) => exclusive && steps.length === 0 && !this.#parents.get(job_id),
@@ -219,6 +215,16 @@ export class RandomResidents {
         processes.every((each) => each.units.length === 0 || each.work.includes(alone)),
         'a model is loaded beside a whole-host job',
       );
+  }
+
+  /** A program does not learn how its shares are spread over its units, so this checks the broker's account of them. */
+  #checkShares(): void {
+    this.#checked = this.starts + this.loads;
+    const { resources } = this.#host.ask('inspect', { what: 'resources' }).data;
+    const { holders } = resources.find(({ name }) => name === 'gpu');
+    for (const { count, units } of holders) assert.equal(units.length, count, 'a share has no unit');
+    const held = holders.flatMap(({ units }) => units);
+    assert(fits(held, countShares(this.#gpus)), 'a unit is overfull');
   }
 
   #fewestUnits(count: number): number {
