@@ -14,6 +14,7 @@ import type {
 } from '@reelhost/daemon/contracts/host-files';
 import type { FinishedFile, LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
 import type { KeepOrder, KeepReport } from '@reelhost/daemon/contracts/watched-job';
+import type { StoredPeak } from '@reelhost/daemon/output/peak-memory';
 import type { HostPolicy } from '@reelhost/protocol';
 import type { Lane } from '../bridge/gateway/src/core/routing.js';
 import type { JobNames } from '../bridge/src/core/work.js';
@@ -115,6 +116,7 @@ export interface StoredTypes {
   'engine/open-jobs': StoredOpenJobs;
   'engine/stored-outputs': StoredOutputsNote;
 
+  'executors/peak-memory': StoredPeak;
   'executors/source-cache': SourceFacts;
   'executors/sent-inputs': Sighting;
   'executors/task-op/request': TaskRequest;

@@ -192,6 +192,7 @@ export function jobOf(row: JobRow): Job {
   job.failure = row.failure;
   const execution = row.execution === null ? null : executionOf(row.execution);
   job.startedAt = execution?.startedAt ?? null;
+  job.lastUnits = execution?.terms.units;
   // A job of 0.15.0 has no flag, nor has one that is older than its `[[task]]` table. The executor's name shows it.
   job.isPrivate = terms.isPrivate ?? execution?.terms.name === `task:${task}`;
   // A finished job's row still has its last execution, which must not be restored as running.

@@ -280,6 +280,7 @@ const job = object(
     ...{ priority: number, after: list(text), uses: fields, exclusive: flag, cwd: text, umask: number },
     ...{ units: record(list(text)), run_if: text, skipped: flag, foreign: text },
     ...{ suspended_since: number, suspended_ms: number },
+    used_units: record(list(text)),
     ...{ args: any, interruptions: number, timeout_ms: number, error: orNull(fields), stopping: flag },
     submitter: text,
     session: object({ state: text, opened_at: maybeNumber, labels: fields }),

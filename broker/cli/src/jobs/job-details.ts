@@ -1,5 +1,8 @@
 /** Reads what the lists of the broker leave out: arguments, result and error of one job. */
 
+import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { readPeakMemory } from '@reelhost/daemon/output/peak-memory';
+import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { inspect } from '../client/connect/connection.js';
 import { shownError } from '../client/jobs/executor-death.js';
@@ -29,6 +32,10 @@ export interface JobDetails {
   readonly uses: Fields;
   /** The named units that it holds now. */
   readonly units: Readonly<Record<string, readonly string[]>>;
+  /** The named units that its last attempt had. Empty until it has ended. */
+  readonly usedUnits: Readonly<Record<string, readonly string[]>>;
+  /** The sampled peak memory of its last attempt. Null until it has ended, and without a sample. */
+  readonly peakMemoryBytes: number | null;
   /** Whether the job needs the whole host. */
   readonly exclusive: boolean;
   /** The folder that it was submitted from. Null if the client gave none. */
@@ -63,6 +70,8 @@ export async function readDetails(client: BrokerClient, id: string): Promise<Job
     const completed = job.state === 'completed' ? await client.result(id) : undefined;
     const error = completed === undefined ? shownError(job.error ?? null) : null;
     const { stderrTail, stderr } = fieldsOf(completed?.result ?? error?.['details']);
+    const stateDir = stateDirOf(client.terms);
+    const lastStart = job.completed_at === null ? null : job.started_at;
     return {
       task: job.task,
       args: job.args,
@@ -76,6 +85,8 @@ export async function readDetails(client: BrokerClient, id: string): Promise<Job
       runIf: job.run_if ?? 'success',
       uses: job.uses ?? {},
       units: job.units ?? {},
+      usedUnits: job.used_units ?? {},
+      peakMemoryBytes: stateDir && lastStart ? readPeakMemory(outputDirOf(stateDir), id, lastStart) : null,
       exclusive: job.exclusive === true,
       cwd: job.cwd || null,
       submitter: job.submitter,

@@ -24,7 +24,7 @@ import type { LoggedEvent } from '../core/log-format.js';
 import { ExitCode } from '../exit-codes.js';
 import { readJobRecord } from '../logs/job-log.js';
 import { outputTails } from '../logs/job-output.js';
-import { count, formatMoment } from '../terminal/amounts.js';
+import { count, formatBytes, formatMoment } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS, table } from '../terminal/table.js';
 import {
   type ColorFlag,
@@ -42,6 +42,7 @@ import { stepLines, unsuccessfulStepNotes } from './step-table.js';
 /** Without `--log`, these two constants limit the log lines and the length of a value that are shown. */
 const LOG_LINES_SHOWN = 20;
 const VALUE_CHARS_SHOWN = 1_000;
+const MIB = 1_048_576;
 const ORIGINS = { gateway: ', for the gateway', bencher: ', for Bencher', local: '' };
 
 interface ShowOptions extends PathOptions {
@@ -250,6 +251,7 @@ function factLines(
   const brief = (value: unknown): string =>
     JSON.stringify(value, (key, member: unknown) => (/^std(?:out|err|errTail)$/.test(key) ? undefined : member));
   const errorLabel = state === 'running' || state === 'waiting' ? 'last error' : 'error';
+  const memory = job.peakMemoryBytes === null ? [] : [formatBytes(Math.ceil(job.peakMemoryBytes / MIB) * MIB)];
   const facts = {
     task: name !== undefined && !job.task.startsWith('reelhost.') && job.task,
     command: job.command,
@@ -262,9 +264,8 @@ function factLines(
     after: job.after.map((id) => formatId({ id })).join(' '),
     'run if': job.runIf !== 'success' && job.runIf,
     uses: [...(job.exclusive ? ['the whole host'] : []), ...uses].join(', '),
-    holds: Object.entries(job.units)
-      .map(([name, units]) => `${name} ${units.join(',')}`)
-      .join('; '),
+    holds: unitTexts(job.units).join('; '),
+    used: [...memory, ...unitTexts(job.usedUnits)].join(', '),
     attempts: `${attempt} of ${Math.max(attempt, maxAttempts)}${interrupted}`,
     result: job.resultJson && (job.task.startsWith('reelhost.') ? brief(JSON.parse(job.resultJson)) : job.resultJson),
     [errorLabel]: error && `${error['type']}: ${String(error['message']).replaceAll('\n', ' ')}`,
@@ -275,6 +276,10 @@ function factLines(
       ? [`${colors.dim(name)}${' '.repeat(11 - name.length)}${isWhole ? value : cut(value, VALUE_CHARS_SHOWN)}`]
       : [],
   );
+}
+
+function unitTexts(units: JobDetails['units']): string[] {
+  return Object.entries(units).map(([name, list]) => `${name} ${[...new Set(list)].join(',')}`);
 }
 
 function printOps({ ops }: JobEntry, colors: Colors, formatId: IdFormat): void {

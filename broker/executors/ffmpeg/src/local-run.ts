@@ -30,6 +30,7 @@ import { flushFileSystems, watchChanges } from '@reelhost/daemon/fs/program-outp
 import { runScript } from '@reelhost/daemon/platform/fixed-script';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import type { OpRun } from '@reelhost/session-ops/ops/op';
+import { PeakMemory } from '@reelhost/session-ops/process/memory-sampler';
 import type { LocalContext } from '@reelhost/session-ops/serve';
 import { folderFiles } from '@reelhost/session-ops/session/folder-files';
 import { judgeArgv } from './argv-judge.js';
@@ -63,6 +64,8 @@ import type { MediaServices } from './ops/services.js';
 import type { ShownFile } from './sandbox/sandbox.js';
 
 const turns = new JobTurns();
+/** The peak memory of each running job, by id, so that the parts of a chunked encode count towards it. */
+const peaks = new Map<string, PeakMemory>();
 
 /**
  * Runs the order of a local job.
@@ -75,13 +78,17 @@ export async function runLocally(context: LocalContext, services: MediaServices)
   if (order === null || stateDir === undefined) {
     throw new TaskError('not_local', 'only the user of this executor can submit this task, with "reelhost run"');
   }
-  return await turns
-    .run(context.jobId, () => runJob({ order, stateDir, context, services, output: openOutput(stateDir, context) }))
-    .catch((error: unknown) => {
-      const notice = recordingNotice(stateDir, context.jobId);
-      if (notice !== undefined && error instanceof Error) error.message += `; ${notice}`;
-      throw error;
-    });
+  const run = (): Promise<JsonObject> => {
+    const peak = new PeakMemory(stateDir, context.jobId, order.step && peaks.get(order.step.of));
+    const job = { order, stateDir, context, services, output: openOutput(stateDir, context), peak };
+    peaks.set(context.jobId, peak);
+    return runJob(job).finally(() => peaks.delete(context.jobId));
+  };
+  return await turns.run(context.jobId, run).catch((error: unknown) => {
+    const notice = recordingNotice(stateDir, context.jobId);
+    if (notice !== undefined && error instanceof Error) error.message += `; ${notice}`;
+    throw error;
+  });
 }
 
 function runJob(job: LocalJob): Promise<JsonObject> {
@@ -257,7 +264,7 @@ async function encode(coordinator: Coordinator, command: PreparedCommand, checkI
  */
 function runIn(
   folder: string,
-  { job: { order, stateDir, context, services }, disks, memoryWait }: Coordinator,
+  { job: { order, stateDir, context, services, peak }, disks, memoryWait }: Coordinator,
   links: string | undefined,
   shown: readonly ShownFile[],
 ): OpRun<MediaServices> {
@@ -286,6 +293,7 @@ function runIn(
     signal: context.signal,
     timeLimitMs: Number.POSITIVE_INFINITY,
     progress: context.progress,
+    peak,
     waitForDisks: () => disks.wait(),
     // If the work folder is not on the state directory's disk, only its number of files is limited. So skip the
     // periodic size check until a child process counts too many files, because that disk may hang at any moment.

@@ -19,6 +19,7 @@ export function beginExecution(core: Core, execution: Execution): void {
   const { queue, sessionId } = job.definition;
   job.execution = execution;
   job.startedAt = execution.startedAt;
+  job.lastUnits = execution.terms.units;
   core.executions.set(execution.executionId, execution);
   if (connection !== null) connection.inFlight++;
   if (execution.terms.needs !== null) takeHold(core, execution);

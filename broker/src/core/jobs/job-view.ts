@@ -66,12 +66,13 @@ export function jobSummary(core: Core, job: Job, members: string): string {
   return viewText(job, '', runFields(job) + members + jobMembers({ op: op || undefined, title: title || undefined }));
 }
 
-/** Serializes a job's creation and start times, suspension, progress and failure reason as JSON members. */
+/** Serializes a job's creation and start times, suspension, progress, used units and failure reason as JSON members. */
 export function runFields(job: Job): string {
   const { createdAt, startedAt, failure, suspension } = job;
   const text = jobMembers({
     created_at: createdAt,
     started_at: startedAt,
+    used_units: job.completedAt === null ? undefined : job.lastUnits,
     failure: failure ?? undefined,
     suspended_since: suspension?.since ?? undefined,
     suspended_ms: suspension?.ms || undefined,

@@ -217,6 +217,8 @@ export class Job {
   failure: string | null = null;
   /** UTC ms at which the last execution started. */
   startedAt: number | null = null;
+  /** The named units of the last execution. The journal has them in that execution's terms. */
+  lastUnits: ResourceUnits | undefined = undefined;
   /** Null if the job was never suspended. */
   suspension: Suspension | null = null;
   /** Raw JSON of a completed job's result. Null if there is no result or only the journal has it. */

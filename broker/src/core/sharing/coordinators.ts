@@ -21,6 +21,7 @@ export function coordinate(core: Core, execution: Execution, isBusy: boolean): v
   core.coordinators.add(execution);
   releaseHold(core, execution.executionId);
   execution.terms = { ...execution.terms, needs: null, units: undefined, hasCoordinated: true };
+  execution.job.lastUnits = undefined;
   // Reset the job's count of interruptions. Its parts do the work that could crash an executor, and each has its own
   // count.
   execution.job.interruptions = 0;

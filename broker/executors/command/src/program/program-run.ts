@@ -1,10 +1,12 @@
 /** Runs the program of a job at the task's priority, and suspends it when `pause --now` or a `[guest]` rule says so. */
 import { basename } from 'node:path';
+import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
 import type { TaskContext } from '@reelhost/sdk';
 import { endedByStopSignal, interruptIfStopping } from '@reelhost/sdk/internal';
 import { type ChildOutcome, type ChildRequest, runChild } from '@reelhost/session-ops/process/child';
 import type { Guardian } from '@reelhost/session-ops/process/guardian';
 import { type Priority, yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
+import { PeakMemory } from '@reelhost/session-ops/process/memory-sampler';
 import type { ProcessTree } from '@reelhost/session-ops/process/process-tree';
 import type { WorkHold } from '@reelhost/session-ops/process/work-hold';
 import type { CapturedJob } from './capture.js';
@@ -98,6 +100,7 @@ async function runProcess(
   };
   let release: (() => void) | undefined;
   let endWatch: (() => void) | undefined;
+  let endSampling: (() => void) | undefined;
   let endStopSignal: (() => void) | undefined;
   let endSave: (() => void) | undefined;
   let hasStopSignal = false;
@@ -157,6 +160,9 @@ async function runProcess(
         yieldToOthers(pid, priority, isNiced, oomScore === undefined);
         yieldSessions([pid], priority);
       }
+      // A container's memory is not that of its client, so such a job gets no figure.
+      const stateDir = containerDetach === undefined ? stateDirOf(job.terms) : undefined;
+      if (stateDir !== undefined) endSampling = new PeakMemory(stateDir, job.jobId).watch(tree);
       endWatch = watch?.(tree, () => {
         ending.mark();
         stop('bound');
@@ -186,6 +192,7 @@ async function runProcess(
   ending.close();
   endSave?.();
   endWatch?.();
+  endSampling?.();
   endStopSignal?.();
   release?.();
   await stdin?.close();

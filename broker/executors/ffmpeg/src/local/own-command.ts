@@ -16,6 +16,7 @@ import { endedByStopSignal, interruptIfStopping } from '@reelhost/sdk/internal';
 import { abortReason, type OpRun } from '@reelhost/session-ops/ops/op';
 import { type ChildRequest, PROGRESS_FD, runChild } from '@reelhost/session-ops/process/child';
 import { yieldSessions, yieldToOthers } from '@reelhost/session-ops/process/kernel-limits';
+import type { PeakMemory } from '@reelhost/session-ops/process/memory-sampler';
 import type { ProgramEnd, ProgramRequest } from '@reelhost/session-ops/process/program';
 import type { LocalContext } from '@reelhost/session-ops/serve';
 import type { ArgvAllowance } from '../core/argv/check.js';
@@ -45,6 +46,7 @@ export interface LocalJob {
   readonly services: MediaServices;
   /** Undefined for a part that runs inside its coordinator, and so is no job of the broker. */
   readonly output: OutputWriter | undefined;
+  readonly peak?: PeakMemory;
 }
 
 /** A validated command in its work folder. */
@@ -152,14 +154,17 @@ export function runAsTyped(job: LocalJob): Promise<CommandEnd> {
   };
   const start = async (sinks: Sinks): Promise<ProgramEnd> => {
     let endHold = (): void => undefined;
+    let endSampling: (() => void) | undefined;
     const onStarted: ChildRequest['onStarted'] = (pid, _stop, tree) => {
       yieldToOthers(pid, services.priority);
       yieldSessions([pid], services.priority);
       endHold = services.hold.attend(tree, { ...run, timeLimitMs: Number.POSITIVE_INFINITY });
+      endSampling = job.peak?.watch(tree);
       sinks.onStarted?.(tree);
     };
     const end = await runChild({ ...child, ...sinks, onStarted }, services.guardian);
     endHold();
+    endSampling?.();
     if (end.kind === 'not_started') throw new TaskError('ffmpeg_unavailable', `ffmpeg cannot be started (${end.code})`);
     const isInterrupted = endedByStopSignal('ffmpeg', end) && (await interruptIfStopping(context.signal));
     if (end.stopped !== null || isInterrupted) throw abortReason(context.signal);

@@ -6,6 +6,7 @@ import type { z } from 'zod';
 import type { SourceCache } from '../cache/source-cache.js';
 import type { Guardian } from '../process/guardian.js';
 import type { Priority } from '../process/kernel-limits.js';
+import type { PeakMemory } from '../process/memory-sampler.js';
 import type { ResourceWatch } from '../process/resource-watch.js';
 import type { WorkHold } from '../process/work-hold.js';
 import type { SessionFiles } from '../session/session-files.js';
@@ -83,6 +84,8 @@ export interface OpRun<S extends Services = Services> {
   /** The gateway's id of the job that this op belongs to. */
   jobId?: string | undefined;
   progress(report: { stage: string; percent?: number; detail?: string; held?: boolean }): void;
+  /** Records the peak memory of the programs. Set only for a local job. */
+  peak?: PeakMemory | undefined;
   /** Adds a line to the job's log on this host. */
   warn?(text: string): void;
   /**

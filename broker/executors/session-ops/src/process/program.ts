@@ -112,6 +112,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
       onStarted(pid, stop, tree) {
         yieldToOthers(pid, services.priority);
         ends.push(services.hold.attend(tree, run));
+        if (run.peak !== undefined) ends.push(run.peak.watch(tree));
         request.onStarted?.(tree);
         if (Number.isFinite(run.timeLimitMs)) ends.push(killWhenCancelled(run.signal, tree));
         const end = (error: TaskError): void => {
