@@ -49,8 +49,8 @@ export interface TypedTask<Args> extends TaskDeclaration {
   run(args: Args, context: TaskContext): ReturnType<TaskHandler>;
 }
 
-/** Makes a task that checks its arguments before it runs. */
-export function task<Args>({ parse, run, ...declaration }: TypedTask<Args>): TaskDefinition {
+/** Makes a task that checks its arguments before it runs. Without `parse`, as JavaScript allows, `run` gets them as they are. */
+export function task<Args>({ parse = (args) => args as Args, run, ...declaration }: TypedTask<Args>): TaskDefinition {
   return { ...declaration, handler: (args, context) => run(checked(parse, args), context) };
 }
 

@@ -89,6 +89,10 @@ describe('typed arguments', () => {
     expect(await runTask(half, { n: 'ten' })).toMatchObject({ state: 'discarded', error });
   });
 
+  it('reach the handler as they are without a parser', async () => {
+    expect(await runTask(task({ run: ({ n }) => n }), { n: 10 })).toMatchObject({ result: 10 });
+  });
+
   it('may be checked by any function', async () => {
     const strict = task({
       parse(args) {

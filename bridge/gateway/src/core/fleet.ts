@@ -227,9 +227,12 @@ function has(row: Partial<Pick<Machine, 'causes' | 'tasks'>>, wanted: string): b
   return values.some((value) => typeof value === 'string' && folded(value).includes(wanted));
 }
 
-/** Normalizes a text for searching. Names are often file names, which macOS stores in decomposed Unicode. */
+/**
+ * Normalizes a text for searching. Names are often file names, which macOS stores in decomposed Unicode. The lower case
+ * of "İ" is an "i" with a second dot, which is dropped.
+ */
 export function folded(text: string): string {
-  return text.toLowerCase().normalize();
+  return text.toLowerCase().replaceAll('i\u0307', 'i').normalize();
 }
 
 /** Truncates a text to at most `most` characters, and marks the cut with an ellipsis. */

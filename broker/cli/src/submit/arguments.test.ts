@@ -8,6 +8,12 @@ import { adviceFor } from './task-host.js';
 
 it.each([
   ['{"a":1,}', 'line 1, column 8'],
+  ['{"a":1, }', 'trailing comma'],
+  ['{"a":[1,]}', 'trailing comma'],
+  ['{"a":1},', 'trailing comma'],
+  ['{"a":Infinity}', 'JSON has no Infinity'],
+  ['{"a":-Infinity}', 'JSON has no Infinity'],
+  ['{"a":NaN}', 'or NaN'],
   ['{"é😀":x}', 'line 1, column 7'],
   ['{\n  "a": 1\n  "b": 2\n}', 'line 3, column 3'],
   ['{"a":', 'column 6: unexpected end'],

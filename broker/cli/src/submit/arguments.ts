@@ -26,7 +26,8 @@ const READ_PROBLEMS: Readonly<Record<string, string>> = {
 
 const HINTS: readonly (readonly [found: RegExp, hint: string])[] = [
   [/^['\u2018-\u201f]/, 'JSON takes straight double quotes'],
-  [/^(?:True|False|None|NaN)/, 'JSON has true, false and null'],
+  [/^-?(?:Infinity|NaN)\b/, 'JSON has no Infinity or NaN, although Python writes them; use a number or a string'],
+  [/^(?:True|False|None)/, 'JSON has true, false and null'],
   [/^\p{L}/u, 'keys and strings need double quotes; in a shell, put single quotes around the JSON'],
   [/^\\/, 'write a backslash as \\\\'],
   [/^[#/]/, 'JSON has no comments'],
@@ -71,7 +72,8 @@ function syntaxError(text: string, atByte: number, reason: string, firstLine: nu
   const left = [...(lines.at(-1) ?? '').replaceAll('\t', ' ')];
   const [right = ''] = text.slice(before.length, before.length + EXCERPT_CHARS).split(LINE_END);
   const shown = left.slice(-EXCERPT_CHARS);
-  const hint = HINTS.find(([found]) => found.test(right))?.[1];
+  const hasTrailingComma = /^,\s*$/.test(right) || (/^[}\]]/.test(right) && before.trimEnd().endsWith(','));
+  const hint = hasTrailingComma ? 'remove the trailing comma' : HINTS.find(([found]) => found.test(right))?.[1];
   const position = `line ${firstLine + lines.length - 1}, column ${left.length + 1}`;
   return [
     `invalid JSON at ${position}: ${reason.replaceAll('_', ' ')}${hint === undefined ? '' : ` (${hint})`}`,

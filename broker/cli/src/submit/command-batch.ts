@@ -4,6 +4,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { printNotice } from '../terminal/terminal.js';
 import { type CommandFlags, commandEnvironment, commandOf } from './command-job.js';
 import { LINE_PLACEHOLDER, mapLines, splitWords } from './command-list.js';
+import { filledName } from './default-job-name.js';
 import type { EnvFlags } from './job-variables.js';
 import type { Input, Order } from './order-writer.js';
 
@@ -16,7 +17,7 @@ export function commandBatch(
   text: string,
   words: readonly string[],
   env: EnvFlags,
-  flags: CommandFlags,
+  flags: CommandFlags & { readonly name?: string | undefined },
 ): { readonly inputs: readonly Input[]; readonly environment: Order['environment'] } {
   const hasPlaceholder = (texts: readonly string[]): boolean => texts.some((each) => each.includes(LINE_PLACEHOLDER));
   const isInEnv = hasPlaceholder(Object.values(env.templates));
@@ -38,7 +39,8 @@ export function commandBatch(
     const outputs = flags.outputs && { outputs: flags.outputs.map(fill) };
     const argv = [...words.map(fill), ...added];
     const command = commandOf(argv, { ...env, templates }, { ...flags, ...outputs }, (text) => warnings.add(text));
-    return { args, line, own: { command, ...(isInEnv && { environment: { ...environment, templates } }) } };
+    const own = { command, ...(isInEnv && { environment: { ...environment, templates } }) };
+    return { args, line, name: filledName(flags.name, content), own };
   });
   for (const warning of warnings) printNotice(warning);
   return { inputs, environment };

@@ -1,7 +1,40 @@
-/** Builds the default name of a task's job, so that lists can distinguish the jobs of a batch. */
+/** Builds the names by which lists can distinguish the jobs of a batch. */
 import { basename } from 'node:path';
+import { memberTexts } from '@reelhost/protocol/internal';
+import type { RawJson } from '@reelhost/sdk';
 import { fieldsOf, textOf } from '../core/json-fields.js';
+import { LINE_PLACEHOLDER } from './command-list.js';
 import type { Input } from './order-writer.js';
+
+/** Puts a line of `--batch` into `--name`. Returns undefined if that has no `{}`. */
+export function filledName(name: string | undefined, lineText: string): string | undefined {
+  return name?.includes(LINE_PLACEHOLDER) ? name.split(LINE_PLACEHOLDER).join(lineText) : undefined;
+}
+
+/**
+ * Names the jobs of `--jsonl` with the numbers that differ between the lines, as in `train lr=0.01 bs=64`. All other
+ * values stay out, because they may be secrets. A line without such a number gets no name.
+ */
+export function withNumberNames(task: string, inputs: readonly Input[]): Input[] {
+  const lines = inputs.map(({ args }) => numbersOf(args));
+  const shared = new Set(lines[0]);
+  for (const numbers of lines) {
+    const own = new Set(numbers);
+    for (const number of shared) if (!own.has(number)) shared.delete(number);
+  }
+  return inputs.map((input, at) => {
+    const differing = lines[at]?.filter((number) => !shared.has(number)) ?? [];
+    return differing.length === 0 ? input : { ...input, name: [task, ...differing].join(' ') };
+  });
+}
+
+/** Lists the numeric arguments as `key=number`, with the digits that the user has written. */
+function numbersOf(args: RawJson): string[] {
+  const fields = fieldsOf(args.value());
+  const keys = Object.keys(fields).filter((key) => typeof fields[key] === 'number');
+  const texts = memberTexts(args.text, keys);
+  return keys.map((key, at) => `${key}=${texts[at] ?? fields[key]}`);
+}
 
 /** Returns a default name if the job runs on a fleet (`isSent`) or comes from a line of `--batch`, else undefined. */
 export function defaultJobName(task: string, { args, lineText }: Input, isSent: boolean): string | undefined {

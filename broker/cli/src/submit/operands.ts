@@ -4,8 +4,10 @@
  */
 import { nearest } from '@reelhost/daemon/nearest';
 import { type RawJson, raw } from '@reelhost/sdk';
+import { fieldsOf } from '../core/json-fields.js';
 import { usage } from '../exit-codes.js';
-import { printNotice } from '../terminal/terminal.js';
+import { count } from '../terminal/amounts.js';
+import { printable, printNotice } from '../terminal/terminal.js';
 import { parseArguments, readArguments } from './arguments.js';
 import { LINE_PLACEHOLDER } from './command-list.js';
 import type { TaskFacts } from './task-host.js';
@@ -21,6 +23,8 @@ export type Operands = (facts: TaskFacts) => RawJson;
 export type BatchOperands = (facts: TaskFacts) => (line?: string) => RawJson;
 
 const PAIR = /^([\p{L}_][\p{L}\p{N}_.-]{0,255})(:?=)/u;
+const MAX_KEYS_SHOWN = 20;
+const MAX_KEY_CHARS = 256;
 const JSON_START = /^\s*[{[]|^-?$/;
 
 /** Parses the words for one job. @throws CommandError usage for mistakes that do not depend on the task */
@@ -58,7 +62,6 @@ function readPairs(task: string, words: readonly string[], hasLines: boolean): B
     else members.set(key, memberOf(key, operator === ':=', word.slice(head.length), hasLines));
   }
   return (facts) => {
-    warnOfUnused(task, [...members.keys()], facts);
     // For a task that is sent to a fleet, a value without `key=` always fills `file`, even if `file` is optional.
     const open = (facts.isSent === true ? ['file'] : facts.required).filter((name) => !members.has(name));
     if (bare.length > 1 || (bare.length === 1 && open.length !== 1))
@@ -92,12 +95,28 @@ function jsonOf(key: string, text: string): string {
   }
 }
 
-/** Warns of keys that the task has no placeholder for, because a misspelt key leaves the default value in force. */
-function warnOfUnused(task: string, keys: readonly string[], { placeholders }: TaskFacts): void {
-  for (const key of placeholders === undefined ? [] : keys.filter((each) => !placeholders.includes(each))) {
-    const meant = nearest(key, placeholders ?? []);
-    printNotice(`warning: ${task} has no placeholder {${key}}${meant === undefined ? '' : `; did you mean ${meant}?`}`);
+/**
+ * Warns once of each key that the task has no placeholder for, because a misspelt key leaves the default value in
+ * force. The warning names the first line that has the key.
+ */
+export function warnOfUnusedKeys(
+  task: string,
+  { placeholders }: TaskFacts,
+  jobs: readonly { readonly args: RawJson; readonly line?: number }[],
+): void {
+  if (placeholders === undefined) return;
+  const firstLines = new Map<string, number | undefined>();
+  for (const { args, line } of jobs)
+    for (const key of Object.keys(fieldsOf(args.value())))
+      if (!placeholders.includes(key) && !firstLines.has(key)) firstLines.set(key, line);
+  for (const [key, line] of [...firstLines].slice(0, MAX_KEYS_SHOWN)) {
+    const meant = nearest(key, placeholders);
+    const where = line === undefined ? '' : ` (first in line ${line})`;
+    const advice = meant === undefined ? '' : `; did you mean ${meant}?`;
+    printNotice(`warning: ${task} has no placeholder {${printable(key, MAX_KEY_CHARS)}}${where}${advice}`);
   }
+  if (firstLines.size > MAX_KEYS_SHOWN)
+    printNotice(`warning: ${task} has no placeholder for ${count(firstLines.size - MAX_KEYS_SHOWN, 'more key')}`);
 }
 
 function askForNames(task: string, open: readonly string[]): string {

@@ -41,6 +41,8 @@ export interface Input {
   readonly line?: number;
   /** The text of the job's line in the file of `--batch`, if the job is a task's. */
   readonly lineText?: string;
+  /** A name that is made from the job's line. It replaces `--name`, and must never reach a gateway. */
+  readonly name?: string | undefined;
   readonly own?: OwnOrder;
 }
 

@@ -10,6 +10,7 @@ import { countJobs, parseArgumentLines, readInput } from './arguments.js';
 import { commandBatch } from './command-batch.js';
 import { type CommandFlags, commandOrder, refuseOutputs, serveCommands } from './command-job.js';
 import { mapLines } from './command-list.js';
+import { filledName, withNumberNames } from './default-job-name.js';
 import { refuseDescriptors, refuseDescriptorsIn } from './descriptor-paths.js';
 import { stdinFrom, stepStdinFrom, warnOfDroppedInput } from './job-stdin.js';
 import {
@@ -21,15 +22,16 @@ import {
   warnOfOtherValues,
 } from './job-variables.js';
 import { ownLogWarnings } from './log-in-inputs.js';
-import { readBatchOperands, readOperands } from './operands.js';
+import { readBatchOperands, readOperands, warnOfUnusedKeys } from './operands.js';
 import { type Input, type Order, openOrders, ownsHost } from './order-writer.js';
 import { lookUpTask, requireArguments, type TaskFacts } from './task-host.js';
-import { meansTask, withCommandHint } from './task-or-command.js';
+import { meansTask, refuseShellText, withCommandHint } from './task-or-command.js';
 import { warnOfUnappliedEdits } from './unapplied-edits.js';
 
 export interface SubmissionFlags extends CommandFlags {
   readonly jsonl?: string;
   readonly batch?: string;
+  readonly name?: string | undefined;
   readonly env?: readonly string[];
   readonly stdin?: string;
 }
@@ -93,16 +95,21 @@ export async function readSubmission(
   if (isBatch && operands.length > 0) throw usage('give the arguments after the task or with --jsonl, not both');
   const batch = flags.jsonl === undefined ? undefined : parseArgumentLines(await readBatch(flags.jsonl, openHost));
   if (batch?.length === 0) return undefined;
-  const jobsFor = await readJobs(task, operands, flags.batch, openHost);
+  const jobsFor = await readJobs(task, operands, flags, openHost);
   if (jobsFor === undefined) return undefined;
   const client = await openHost();
   const found = await lookUpTask(client, task, !isStep);
+  if (!isBatch) await refuseShellText(client, words, found, 'submit');
   // Warn before checking the arguments, because an edit that the host has not loaded may be why they are rejected.
   await warnOfUnappliedEdits(found);
   const facts = found.isNamed
     ? found
     : { ...found, warning: withCommandHint(found.warning ?? '', words, isAfterSeparator, env) };
-  const inputs: readonly Input[] = batch ?? jobsFor(facts);
+  // A job for a fleet has a default name of its own, which already shows its file and its numbers.
+  const hasOtherName = flags.name !== undefined || facts.isSent === true;
+  const inputs: readonly Input[] =
+    batch === undefined ? jobsFor(facts) : hasOtherName ? batch : withNumberNames(task, batch);
+  warnOfUnusedKeys(task, facts, batch ?? inputs.slice(0, 1).map(({ args }) => ({ args })));
   for (const { args, line } of inputs) requireArguments(task, facts, args, line ? `line ${line}: ` : '');
   for (const { args } of inputs) refuseDescriptorsIn(args.text);
   refuseDescriptors(Object.values(env.templates));
@@ -127,7 +134,7 @@ export async function readSubmission(
 async function readJobs(
   task: string,
   operands: readonly string[],
-  batch: string | undefined,
+  { batch, name }: SubmissionFlags,
   openHost: OpenHost,
 ): Promise<((facts: TaskFacts) => Input[]) | undefined> {
   if (batch === undefined) {
@@ -139,7 +146,12 @@ async function readJobs(
   if (countJobs(lines) === 0) return undefined;
   return (facts) => {
     const fill = fillerFor(facts);
-    return mapLines(lines, (lineText, line) => ({ args: fill(lineText), line, lineText }));
+    return mapLines(lines, (lineText, line) => ({
+      args: fill(lineText),
+      line,
+      lineText,
+      name: filledName(name, lineText),
+    }));
   };
 }
 

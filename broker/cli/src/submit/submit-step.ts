@@ -11,6 +11,7 @@ import { fieldsOf, numberOf, textOf } from '../core/json-fields.js';
 import { ExitCode } from '../exit-codes.js';
 import { printNotice } from '../terminal/terminal.js';
 import { endOf, printResult } from '../wait/job-end.js';
+import { readRunFacts } from '../wait/run-facts.js';
 import { namesOf } from './job-variables.js';
 import { type Input, type Order, withOrder } from './order-writer.js';
 import { StepOutput } from './step-output.js';
@@ -64,7 +65,7 @@ export async function awaitStep(
   const ended = Promise.all([handle.outcome, output?.copy()]);
   if (await awaitOwnJob(client, job, { ended })) return INTERRUPTED;
   const [outcome] = await ended;
-  const end = endOf(handle.jobId, outcome);
+  const end = { ...endOf(handle.jobId, outcome), facts: json ? await readRunFacts(client, handle.jobId) : undefined };
   if (output === undefined) await deliverResult(client, step, handle.jobId, () => printResult(end, json));
   for (const warning of executorWarnings(client, new Map([[handle.jobId, `step "${step.name}"`]])))
     printNotice(warning);

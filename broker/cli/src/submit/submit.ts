@@ -2,6 +2,7 @@
 
 import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
 import { wholeOfQueue } from '@reelhost/protocol';
+import type { JobLabels } from '@reelhost/protocol/internal';
 import { BrokerError, type JobHandle } from '@reelhost/sdk';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';
 import { asCommandError } from '../client/connect/broker-access.js';
@@ -78,8 +79,11 @@ export function submitTask(
       // Without `--wait` or `--follow`, handle SIGTERM even during a system shutdown. The interrupt then cancels no
       // job, and lets the command report which lines it has submitted.
       const interrupt = interruptSignal({ abortsAtShutdown: !wait && options.follow !== true });
-      const nameOf = (input: Input): string | undefined =>
-        request.name ?? jobName(defaultJobName(task, input, isSent === true));
+      // Drop the label `named` from a name that holds a part of a line, so that the name stays on this host.
+      const labelsFor = (input: Input): JobLabels =>
+        input.name === undefined
+          ? { name: request.name ?? jobName(defaultJobName(task, input, isSent === true)) }
+          : { name: jobName(input.name), named: undefined };
       const spool = new OutcomeSpool(client);
       const spooled = (handle: JobHandle): JobHandle => {
         if (inputs.length === 1 || options.follow === true) return handle;
@@ -90,7 +94,7 @@ export function submitTask(
       const enqueue = (input: Input): Promise<JobHandle> =>
         submit(
           (id) =>
-            enqueueJob(client, { ...request, args: input.args, name: nameOf(input), ...(id !== undefined && { id }) }),
+            enqueueJob(client, { ...request, args: input.args, ...labelsFor(input), ...(id !== undefined && { id }) }),
           undefined,
           input.own,
         ).then(spooled);

@@ -63,6 +63,24 @@ export async function meansTask(
   return true;
 }
 
+/**
+ * Refuses a whole command line in place of a task's name, because its job would wait for ever. A task that really has
+ * such a name passes if it is known, or if arguments follow it.
+ * @throws CommandError usage
+ */
+export async function refuseShellText(
+  client: BrokerClient,
+  words: readonly string[],
+  { isNamed }: TaskFacts,
+  command: 'submit' | 'schedules add',
+): Promise<void> {
+  const [text = ''] = words;
+  if (isNamed || words.length > 1 || !/[\s|&;]/.test(text) || (await journalUse(client, text)) === 'served') return;
+  const flags = command === 'submit' ? '' : ' …';
+  const advice = `to run it in a shell, write: reelhost ${command}${flags} -- sh -c ${commandLine([text])}`;
+  throw new CommandError(ExitCode.usage, `this host has no task of that name; ${advice}`);
+}
+
 /** Whether the name may be a task of an executor that is starting for the first time, and has not registered yet. */
 function mayBeLoading(name: string, { parts }: TaskFacts): boolean {
   const isStarting = parts.some(({ restarts, phase }) => restarts === 0 && phase === 'running');

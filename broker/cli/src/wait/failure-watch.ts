@@ -14,6 +14,7 @@ import { entryTest, isLocal, type JobFilter } from '../client/jobs/job-filter.js
 import { taskKeys } from '../client/jobs/task-names.js';
 import type { PathOptions } from '../config/paths.js';
 import type { JobEnd } from './job-end.js';
+import { factsOf } from './run-facts.js';
 
 /** The failed and cancelled jobs that match a filter's `keys`, `queues`, `find` and `since`. */
 export class Failures {
@@ -48,7 +49,7 @@ export class Failures {
     if (!isLocal(job) || keys?.includes(task) === false || Date.parse(createdAt) < since) return;
     const type = ops[0]?.errorType ?? (state === 'failed' ? 'program_failed' : state);
     const error = { type, message: reason ?? state, retryable: false };
-    this.ends.set(id, { id, state, error, what: discreetName(client, job) });
+    this.ends.set(id, { id, state, error, what: discreetName(client, job), facts: factsOf(job) });
   }
 }
 

@@ -5,6 +5,7 @@
 
 import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import type { WaitLimit } from '../client/connect/next-broker.js';
+import type { JobEntry } from '../client/jobs/history.js';
 import { shortId } from '../client/jobs/job-ids.js';
 import { followProgress, INTERRUPTED, SAVED_WITHIN_MS } from '../client/progress/job-progress.js';
 import { awaitJobs } from '../client/progress/job-wait.js';
@@ -15,6 +16,7 @@ import { ProgressLine } from '../terminal/progress-line.js';
 import { canRedraw, printNotice } from '../terminal/terminal.js';
 import { EndPrinter } from './end-printer.js';
 import { endOf, type JobEnd, printEnd, printFailedLines, stateOf } from './job-end.js';
+import { readRunFacts } from './run-facts.js';
 import { untilSaved } from './until-saved.js';
 
 export interface FollowedJob {
@@ -22,6 +24,8 @@ export interface FollowedJob {
   readonly handle: JobHandle;
   readonly line?: number | undefined;
   readonly lineText?: string | undefined;
+  /** The job as it was when the caller selected it. */
+  readonly entry?: JobEntry | undefined;
 }
 
 export interface FollowOptions {
@@ -57,23 +61,25 @@ export async function follow(
       .join(', ');
   const printer = new EndPrinter((at, outcome) => {
     const { handle, line, lineText } = jobs[at] as FollowedJob;
+    const { what, facts } = ends[at] ?? {};
     bar.clear();
     if (only !== undefined && printOutcome !== undefined) printOutcome(handle.jobId, outcome);
-    else printEnd({ ...endOf(handle.jobId, outcome), line, lineText, what: ends[at]?.what }, asRecords);
+    else printEnd({ ...endOf(handle.jobId, outcome), line, lineText, what, facts }, asRecords);
   });
   let ended = 0;
   let isOver = false;
   const all = Promise.all(
-    jobs.map(async ({ handle, lineText }, at) => {
+    jobs.map(async ({ handle, lineText, entry }, at) => {
       const outcome = await handle.outcome;
       const state = stateOf(outcome);
+      const facts = asRecords ? await readRunFacts(client, handle.jobId, entry) : undefined;
       const what = state === 'failed' && nameOf !== undefined ? await nameOf(handle.jobId, outcome) : undefined;
       // A job whose dependency failed has not run, and a caller with `printOutcome` waits for the program itself.
       const isCutShort = outcome.state !== 'completed' && outcome.error.type !== 'dependency_failed';
       const maySave = isCutShort && printOutcome === undefined && client.isConnected;
       const isSaved = !maySave || (await untilSaved(client, handle.jobId, SAVED_WITHIN_MS, interrupt));
       if (isOver) return;
-      ends[at] = { id: handle.jobId, state, lineText, what };
+      ends[at] = { id: handle.jobId, state, lineText, what, facts };
       tally[state] += 1;
       ended += 1;
       bar.clear();

@@ -13,6 +13,7 @@ import {
   printJsonWithResult,
   printNotice,
 } from '../terminal/terminal.js';
+import { factsOf, type RunFacts } from './run-facts.js';
 
 /** The result of a job that was skipped because of `--run-if`. */
 const SKIPPED = '{"skipped":true}';
@@ -29,6 +30,7 @@ export interface JobEnd {
   readonly lineText?: string | undefined;
   /** The name by which a failed job is reported on standard error. The JSON record does not include it. */
   readonly what?: string | undefined;
+  readonly facts?: RunFacts | undefined;
   readonly state: 'done' | 'failed' | 'cancelled';
   /** The result as the executor sent it, so numbers keep their digits. */
   readonly result?: RawJson;
@@ -62,8 +64,8 @@ export function printEnd(whole: JobEnd, isRecord: boolean): void {
 
 /** The part of {@link printEnd} that goes to standard output. */
 export function printResult(whole: JobEnd, isRecord: boolean): void {
-  const { result, what: _, ...end } = whole;
-  const record = { schema: 'reelhost.outcome/1', ...end };
+  const { result, what: _, facts = factsOf(undefined), ...end } = whole;
+  const record = { schema: 'reelhost.outcome/1', ...end, ...facts };
   if (isRecord && result !== undefined) printJsonWithResult(record, result.text, true);
   else if (isRecord) printJson(record, true);
   else if (result !== undefined) printJsonText(result.text);

@@ -29,6 +29,7 @@ import { type Failures, watchFailures } from './failure-watch.js';
 import { type FollowOptions, follow } from './follow.js';
 import { endOf, printEnd } from './job-end.js';
 import { OutcomeSpool } from './outcome-spool.js';
+import { factsOf } from './run-facts.js';
 import { untilSaved } from './until-saved.js';
 
 /**
@@ -167,7 +168,7 @@ async function untilEnded(awaited: Awaited, options: WaitOptions, followOptions:
     const printer = new EndPrinter((at, outcome) => {
       const end = endOf(ids[at] as string, outcome);
       if (end.state !== 'done') code = ExitCode.unexpected;
-      printEnd({ ...end, what: names?.get(end.id) }, followOptions.asRecords);
+      printEnd({ ...end, what: names?.get(end.id), facts: factsOf(awaited.jobs.get(end.id)) }, followOptions.asRecords);
     });
     for (const [at, outcome] of ends.entries()) printer.add(at, outcome);
     await printer.finish();
@@ -177,7 +178,7 @@ async function untilEnded(awaited: Awaited, options: WaitOptions, followOptions:
   const client = await interruptibly(awaitHost(options, 'wait'), followOptions.interrupt);
   try {
     const spool = new OutcomeSpool(client);
-    const jobs = ids.map((id) => ({ handle: spool.hold(client.attach(id)) }));
+    const jobs = ids.map((id) => ({ handle: spool.hold(client.attach(id)), entry: awaited.jobs.get(id) }));
     const nameOf = (id: string, outcome: JobOutcome): Promise<string | undefined> =>
       failedJobName(client, awaited.jobs.get(id), outcome);
     return await follow(client, jobs, { ...followOptions, nameOf, waitLimit: options.waitLimit });

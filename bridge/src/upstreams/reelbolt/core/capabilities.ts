@@ -143,6 +143,16 @@ function listField(field: keyof typeof LIST_BYTES, names: readonly string[]): Pa
   return kept.length === 0 ? {} : { [field]: kept };
 }
 
+const FOR_LOCAL_CLIENTS = 'for local clients';
+
+/** Adds to a reason of {@link unofferedOf} how a local task is offered, which depends on the kind of gateway. */
+export function reasonAt(gatewayKind: 'own' | 'other' | undefined, reason: string): string {
+  if (reason !== FOR_LOCAL_CLIENTS || gatewayKind === undefined) return reason;
+  return gatewayKind === 'own'
+    ? `${reason}, unless its table in the configuration has it in "offer"`
+    : `${reason}, because it is not named ${sessionTaskKey('<job type>')}`;
+}
+
 /** Lists the registered tasks that the bridge does not offer to the gateway, and why. Omits built-in tasks. */
 export function unofferedOf(
   runtimes: readonly RegisteredRuntime[],
@@ -153,8 +163,7 @@ export function unofferedOf(
     const jobType = jobTypeOfTask(key);
     // Skip built-in tasks such as that of `reelhost run`, which are not meant for a gateway.
     if (key.startsWith('reelhost.')) continue;
-    if (jobType === undefined)
-      found.set(key, `for local clients, because it is not named ${sessionTaskKey('<job type>')}`);
+    if (jobType === undefined) found.set(key, FOR_LOCAL_CLIENTS);
     else if (jobTypes.includes(jobType)) continue;
     else if (ops !== undefined) found.set(key, `adds the ops ${ops.join(', ')} to the sessions of others`);
     else if (jobType === CONTAINER_JOB_TYPE) found.set(key, 'needs a container runtime');

@@ -2,6 +2,7 @@
 import { printable } from '@reelhost/reelbolt-protocol';
 import type { StatusView } from '../../../core/upstream.js';
 import { drainsForCancel } from './availability.js';
+import { reasonAt } from './capabilities.js';
 import { isOwnGateway } from './gateway-kind.js';
 import { namesOf } from './job-names.js';
 import { isReplayed } from './phase.js';
@@ -29,6 +30,7 @@ export function statusOf(state: BridgeState, now: number): StatusView {
   const [name, reason] = nameOf(state);
   const { link, drain, ended } = state;
   const isWaiting = (link.phase === 'down' || link.phase === 'closing') && drain === null && !ended;
+  const gatewayKind = link.phase === 'open' ? link.gatewayKind : undefined;
   return {
     state: name,
     healthy: name === 'connected' || name === 'paused' || name === 'starting' || name === 'draining',
@@ -41,8 +43,8 @@ export function statusOf(state: BridgeState, now: number): StatusView {
     ...((state.isPausedByGateway || (link.phase === 'open' && link.isPausedByOperator)) && { pausedByGateway: true }),
     broker: state.broker,
     jobTypes: state.capabilities.jobTypes,
-    notOffered: state.notOffered,
-    ...(link.phase === 'open' && link.gatewayKind !== 'own' && { isOtherGateway: true }),
+    notOffered: state.notOffered.map(({ task, reason }) => ({ task, reason: reasonAt(gatewayKind, reason) })),
+    ...(gatewayKind === 'other' && { isOtherGateway: true }),
     skewMs: state.skewMs,
     ...(state.relay !== null && { model: relayView(state.relay, isOwnGateway(state)) }),
     jobs: [...state.jobs.values()].map((job) => ({

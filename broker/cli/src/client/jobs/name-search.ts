@@ -18,8 +18,9 @@ export function nameSearch(client: Broker, text: string | undefined): (job: JobE
 
 /**
  * Normalizes a text for a case-insensitive search. The result is in upper case, because the lower case of a Greek sigma
- * depends on its position in the word. NFC keeps "e" from matching "é".
+ * depends on its position in the word. The lower case of "İ" is an "i" with a second dot, which is dropped. NFC keeps
+ * "e" from matching "é".
  */
 function searchForm(text: string): string {
-  return text.normalize('NFD').toLowerCase().toUpperCase().normalize('NFC');
+  return text.normalize('NFD').toLowerCase().replaceAll('i\u0307', 'i').toUpperCase().normalize('NFC');
 }

@@ -1,0 +1,85 @@
+/** The jobs of a batch can be told apart, and mistakes in a submission are named, on a real host. */
+import { expect } from 'vitest';
+import { test } from '../../tests/owner.js';
+
+const TRAIN = `[[task]]
+name = "train"
+command = ["sh", "-c", '[ "$1" != 0 ]', "sh", "{lr}", "{bs}", "{seed}", "{token}"]
+defaults = { lr = 1, bs = 1, seed = 1, token = "" }
+outputs = []
+`;
+const linesOf = (text) =>
+  text
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line));
+
+test('a batch names its jobs, and its outcomes have their names and times', async ({ owner }) => {
+  await owner.up(TRAIN);
+  const submit = async (...words) => linesOf((await owner.run('submit', '--wait', ...words)).out);
+  owner.write(
+    'sweep',
+    `{"lr":1e-3,"bs":64,"seed":7,"token":"hunter2"}
+{"lr":0,"bs":12345678901234567890,"seed":7,"token":"4711"}
+{"seed":7}`,
+  );
+  const outcomes = await submit('train', '--jsonl', 'sweep');
+  expect(outcomes.map(({ name, state }) => [name, state])).toEqual([
+    ['train lr=1e-3 bs=64', 'done'],
+    ['train lr=0 bs=12345678901234567890', 'failed'],
+    [null, 'done'],
+  ]);
+  const { id, name, startedAt, endedAt } = await owner.job(outcomes[1].id);
+  expect(Date.parse(endedAt)).toBeGreaterThanOrEqual(Date.parse(startedAt));
+  expect(outcomes[1]).toMatchObject({ name, startedAt, endedAt });
+  expect(linesOf((await owner.run('wait', id, '--json')).out)).toMatchObject([{ name, startedAt, endedAt }]);
+  expect(await owner.inspect(id)).not.toHaveProperty('named');
+  const [never] = await submit('train', '--after', id, '--json');
+  expect(never).toMatchObject({ name: null, startedAt: null, endedAt: expect.any(String) });
+
+  // Only the label `named` lets a name reach a gateway.
+  const labels = async (...words) => {
+    const jobs = await Promise.all((await submit(...words)).map((end) => owner.inspect(end.id)));
+    return jobs.map((job) => [job.name, job.named === true]);
+  };
+  owner.write('seeds', '3\n$&\n');
+  const filled = [
+    ['run 3/3', false],
+    ['run $&/$&', false],
+  ];
+  expect(await labels('--batch', 'seeds', '--name', 'run {}/{}', 'train', 'seed={}')).toEqual(filled);
+  expect(await labels('--batch', 'seeds', '--name', 'run {}/{}', '--no-outputs', '--', 'echo', '{}')).toEqual(filled);
+  expect(await labels('--batch', 'seeds', '--name', 'run', 'train', 'seed={}')).toEqual(Array(2).fill(['run', true]));
+  expect(await labels('--jsonl', 'sweep', '--name', 'run', 'train')).toEqual(Array(3).fill(['run', true]));
+  expect(await labels('--json', '--name', 'run {}', 'train')).toEqual([['run {}', true]]);
+});
+
+test('mistakes in a submission are named', async ({ owner }) => {
+  await owner.up(TRAIN);
+  owner.write('sweep', '{"seed":1}\n{"sead":2}\n{"sead":3}\n');
+  const warning = 'warning: train has no placeholder {sead}';
+  const warnings = async (...words) => (await owner.run(...words)).err.match(/^warning.*/gm);
+  expect(await warnings('submit', 'train', '--jsonl', 'sweep')).toEqual([
+    `${warning} (first in line 2); did you mean seed?`,
+  ]);
+  for (const words of [
+    ['submit', 'train', '{"sead":1}'],
+    ['submit', 'train', 'sead={}', '--batch', 'sweep'],
+    ['schedules', 'add', '--every', '1h', 'train', '{"sead":1}'],
+  ])
+    expect(await warnings(...words)).toEqual([`${warning}; did you mean seed?`]);
+
+  const text = 'sleep 1 && echo hi';
+  const refusal = { code: 2, out: '', err: expect.stringContaining(`-- sh -c '${text}'`) };
+  expect(await owner.run('submit', text)).toMatchObject(refusal);
+  expect(await owner.run('schedules', 'add', '--every', '1h', text)).toMatchObject(refusal);
+  expect(await owner.ok('jobs')).not.toContain(text);
+  for (const words of [['export'], ['a later task', '{}']])
+    expect(await owner.job(await owner.ok('submit', ...words))).toMatchObject({ task: words[0], state: 'waiting' });
+
+  for (const name of ['İstanbul', 'Xé']) await owner.ok('submit', 'train', '--name', name);
+  for (const find of ['istanbul', 'ISTANBUL', 'İst'])
+    expect(await owner.ok('jobs', '--find', find)).toContain('İstanbul');
+  expect(await owner.ok('jobs', '--find', 'xé')).toContain('Xé');
+  expect((await owner.run('jobs', '--find', 'xe')).out).not.toContain('Xé');
+});
