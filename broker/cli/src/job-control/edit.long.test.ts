@@ -78,26 +78,16 @@ describe('reelhost edit', { timeout: 300_000 }, () => {
     const late = await submit('--delay', '100h', ...note('typo'));
     const before = await user.job(late);
     await user.ok('pause');
-    const ids = [await submit(...note('first')), await submit(...note('typo')), await submit(...note('last'))];
-    await user.ok(
-      'schedules',
-      'add',
-      '--name',
-      'yearly',
-      '--cron',
-      '0 0 29 2 *',
-      '--overlap',
-      'queue',
-      ...note('typo'),
-    );
+    for (const text of ['first', 'typo', 'last']) await submit(...note(text));
+    await user.ok('schedules', 'add', '--name', 'yearly', '--cron', '0 0 29 2 *', '--no-outputs', ...note('typo'));
     const scheduled = await user.ok('schedules', 'run', 'yearly');
     await user.ok('stop', '--wait');
 
     expect((await edit(replace('typo', 'fixed'), '--waiting')).code).toBe(0);
     expect((await user.run('status')).code).toBe(3);
     await user.ok('resume');
+    await submit('--after', scheduled, '--wait', '--', 'true');
     await user.ok('schedules', 'run', 'yearly', '--wait');
-    await user.ok('wait', scheduled, ...ids);
     expect(read('order')).toBe('first\nfixed\nlast\nfixed\ntypo\n');
     expect(await commandOf(late)).toContain('fixed');
     expect((await user.job(late)).ops).toEqual(before.ops);
