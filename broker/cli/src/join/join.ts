@@ -60,8 +60,7 @@ export async function joinGateway(address: string, words: readonly string[], opt
   const { config } = places;
   const joined = isInvited ? await joinByInvitation(request, words) : await joinByApproval(request);
   const { deviceId, orgId, gateway, platform, localStore } = joined;
-  const stores = localStore === undefined ? request.stores : [...request.stores, localStore];
-  const isChanged = await writeConfig(places, { gateway: joined.entry, stores, replace });
+  const isChanged = await writeConfig(places, { gateway: joined.entry, stores: request.stores, localStore, replace });
   const bridge = await configuredBridge(places);
   const results = await checkComputer(places, bridge?.insecure_dev !== true, replace);
   const faults = results.filter(({ state }) => state === 'fail');

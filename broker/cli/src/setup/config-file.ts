@@ -26,6 +26,9 @@ idle_stop_sec = ${IDLE_STOP_SEC}
 
 ${LOCAL_HOST_CONFIG}`;
 
+/** Starts the comment that records a store which `join` has allowed without being asked. The store follows. */
+const JOINED_STORE = '# "reelhost join" added this to allow_stores, and "reelhost leave" removes it: ';
+
 const CONNECTION_KEYS = ['gateway', 'platform_url', 'device_id', 'device_key', 'pool_credential_file'];
 
 /** The connection to a gateway, with the keys of `[bridge]`. */
@@ -36,6 +39,8 @@ export interface ConfigChange {
   readonly gateway?: GatewayEntry | undefined;
   /** Further entries of `allow_stores`. */
   readonly stores?: readonly string[] | undefined;
+  /** The gateway's store on loopback, which stays in `allow_stores` until `removeGateway`. */
+  readonly localStore?: string | undefined;
   /** Start from a new file, and keep the old one beside it as a backup. */
   readonly replace: boolean;
 }
@@ -91,14 +96,17 @@ export async function refuseUsedConfig(
  * @returns whether the file was written, which it is not if it needs no change
  * @throws CommandError badConfig if a component could not start with it
  */
-export async function writeConfig(paths: HostPaths, { gateway, stores = [], replace }: ConfigChange): Promise<boolean> {
+export async function writeConfig(paths: HostPaths, change: ConfigChange): Promise<boolean> {
+  const { gateway, stores = [], localStore, replace } = change;
   const old = existsSync(paths.config) ? readOldConfig(paths.config) : undefined;
   const before = old === undefined || replace ? NEW_CONFIG : asMeant(old);
   let text = gateway === undefined ? before : withKeys(before, 'bridge', { ...gateway, ...defaultsFor(before) });
   const allowed = checkConfig(text, paths).allow_stores;
-  if (stores.some((store) => !allowed.includes(store))) {
-    text = withTopKey(text, 'allow_stores', [...new Set([...allowed, ...stores])]);
-  }
+  const wanted = new Set([...allowed, ...stores]);
+  const isUnasked = localStore !== undefined && !wanted.has(localStore);
+  if (isUnasked) wanted.add(localStore);
+  if ([...wanted].some((store) => !allowed.includes(store))) text = withTopKey(text, 'allow_stores', [...wanted]);
+  if (isUnasked) text = `${JOINED_STORE}${localStore}\n${text}`;
   if (old !== undefined && !replace && text === before) return false;
   await refuseUnstartable(checkConfig(text, paths));
   save(paths.config, text, replace ? old : undefined);
@@ -125,18 +133,20 @@ function defaultsFor(text: string): Values {
 
 /**
  * Removes `[bridge]` from a valid file, and keeps the old file beside it. A gateway on loopback also loses its own port
- * in `allow_stores`, or the jobs of the next gateway could reach that port.
+ * and the store that `join` added in `allow_stores`, or the jobs of the next gateway could reach those ports.
  * @returns the removed entries of `allow_stores`
  */
 export function removeGateway(paths: HostPaths, { bridge, allow_stores: stores }: UpConfig): string[] {
   const old = readOldConfig(paths.config);
   const gateway = URL.parse(bridge?.gateway ?? '');
+  const lines = asMeant(old).split('\n');
   const own = stores.filter((entry) => {
+    if (lines.some((line) => line.trimEnd() === `${JOINED_STORE}${entry}`)) return true;
     const store = URL.parse(entry);
     const isPlain = gateway?.protocol === 'ws:' && store?.protocol === 'http:';
     return isPlain && isLoopback(store.hostname) && store.port === gateway.port;
   });
-  let text = withoutTable(asMeant(old), 'bridge');
+  let text = withoutTable(lines.filter((line) => !line.startsWith(JOINED_STORE)).join('\n'), 'bridge');
   const others = checkConfig(text, paths).allow_stores.filter((entry) => !own.includes(entry));
   if (own.length > 0) text = withTopKey(text, 'allow_stores', others);
   save(paths.config, text, old);
