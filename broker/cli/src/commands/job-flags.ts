@@ -33,11 +33,9 @@ export function withNameFlags(command: Command, stepHelp: string, others: readon
     // The command itself refuses a long name, because the step's job must learn of that.
     .argParser((text) => (isName(text, Number.POSITIVE_INFINITY) ? text : parseName(text, MAX_STEP_NAME_BYTES)))
     .conflicts(['after', 'priority', ...others]);
-  return command
-    .option('--name <name>', "what lists and notifications call the job; a gateway's operator sees it", (text) =>
-      parseName(text, MAX_JOB_NAME_BYTES),
-    )
-    .addOption(step);
+  const filling = others.includes('batch') ? ', unless each line of --batch replaces a {} in it' : '';
+  const nameHelp = `what lists and notifications call the job; a gateway's operator sees it${filling}`;
+  return command.option('--name <name>', nameHelp, (text) => parseName(text, MAX_JOB_NAME_BYTES)).addOption(step);
 }
 
 function parseName(text: string, maxBytes: number): string {

@@ -279,7 +279,7 @@ function factLines(
 }
 
 function unitTexts(units: JobDetails['units']): string[] {
-  return Object.entries(units).map(([name, list]) => `${name} ${[...new Set(list)].join(',')}`);
+  return Object.entries(units).map(([name, list]) => `${name} ${list.join(',')}`);
 }
 
 function printOps({ ops }: JobEntry, colors: Colors, formatId: IdFormat): void {

@@ -9,6 +9,7 @@ import { resultOf } from '../lookup.js';
 import { isFinal, type Job, type JobError, lastAttempt } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
+import { distinctUnits } from '../model/shares.js';
 import { ENVELOPE_BYTES } from '../settings.js';
 import type { Core } from '../state.js';
 import { namesOf } from './job-contents.js';
@@ -68,11 +69,11 @@ export function jobSummary(core: Core, job: Job, members: string): string {
 
 /** Serializes a job's creation and start times, suspension, progress, used units and failure reason as JSON members. */
 export function runFields(job: Job): string {
-  const { createdAt, startedAt, failure, suspension } = job;
+  const { createdAt, startedAt, failure, suspension, lastUnits } = job;
   const text = jobMembers({
     created_at: createdAt,
     started_at: startedAt,
-    used_units: job.completedAt === null ? undefined : job.lastUnits,
+    used_units: job.completedAt === null ? undefined : lastUnits && distinctUnits(lastUnits),
     failure: failure ?? undefined,
     suspended_since: suspension?.since ?? undefined,
     suspended_ms: suspension?.ms || undefined,

@@ -23,7 +23,7 @@ export function blockingResidents(
   if (among.length === 0) return [];
   const budget = new Budget(core);
   const processes = processesOf(among);
-  for (const process of processes) budget.hold(process);
+  for (const holder of processes) budget.hold(holder);
   const scarce = budget.scarce(needs);
   const lacking = Object.entries(units ?? {}).map(([resource, wanted]) => {
     const free = freeShares(core, resource, [...[...core.holds.values()].map(holderOf), ...processes]);
