@@ -1,10 +1,12 @@
 /** Counts how often a watch lists a real folder. Its clocks are moved by hand. */
 import { appendFileSync, closeSync, mkdirSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { requires } from '@reelhost/fixtures/harness';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
 import { Backlog } from './backlog.js';
-import { isRemote, scanFolder } from './folder.js';
+import { entries, isRemote, scanFolder } from './folder.js';
+import { ReadLeases } from './read-leases.js';
 import { writtenNow } from './writers.js';
 
 vi.mock('./folder.js', { spy: true });
@@ -132,6 +134,63 @@ it('begins no file that was changed, removed or opened for writing since the lis
   expect(scanFolder).toHaveBeenCalledTimes(1);
   rmSync(inFolder('003.txt'));
   expect(await poll()).toBe('004.txt');
+});
+
+it('lists whole again once a share is mounted on a new subfolder', async () => {
+  const { poll } = watch(0);
+  await poll();
+  mkdirSync(inFolder('share'));
+  isRemote.mockImplementation((path) => path === inFolder('share'));
+  await poll();
+  scanFolder.mockClear();
+  await poll();
+  await poll();
+  expect(scanFolder.mock.calls.map((call) => call[5])).toEqual([undefined, undefined]);
+});
+
+describe.runIf(requires('linux'))('where no lease answers', () => {
+  let searches = 0;
+  beforeEach(async () => {
+    const query = vi
+      .spyOn(ReadLeases.prototype, 'query')
+      .mockImplementation(async (paths) => paths.map(() => 'unknown'));
+    onTestFinished(() => query.mockRestore());
+    const real = await vi.importActual('./folder.js');
+    searches = 0;
+    // A search takes half a second.
+    entries.mockImplementation((path) => {
+      if (path !== `/proc/${process.pid}/fd`) return [];
+      searches += 1;
+      vi.advanceTimersByTime(500);
+      return real.entries(path);
+    });
+  });
+  const hold = (name) => {
+    const writer = openSync(inFolder(name), 'a');
+    onTestFinished(() => closeSync(writer));
+  };
+
+  it('begins no waiting file that a program has opened during a long job', async () => {
+    const { poll } = watch(3);
+    expect(await poll()).toBe('000.txt');
+    hold('001.txt');
+    expect(await poll(2_000)).toBe('002.txt');
+    expect(await poll()).toBeUndefined();
+  });
+
+  it('begins no file that has arrived with its writer just after a search', async () => {
+    const { poll } = watch(2);
+    expect(await poll()).toBe('000.txt');
+    hold('new.txt');
+    appendFileSync(inFolder('new.txt'), 'x');
+    expect([await poll(10), await poll(10)]).toEqual(['001.txt', undefined]);
+  });
+
+  it('searches once for many short jobs', async () => {
+    const { names, finishAll } = watch(60);
+    expect(await finishAll()).toEqual(names);
+    expect(searches).toBe(1);
+  });
 });
 
 it('offers a file again until it has an outcome, but not while it runs', async () => {

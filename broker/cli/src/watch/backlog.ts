@@ -16,19 +16,19 @@ import { afterTaskFailure, type NextStep } from './after-failure.js';
 import { CurrentJobs } from './current-job.js';
 import { EncodeAttempts } from './encode-attempts.js';
 import type { FileIdentities } from './file-identities.js';
-import { isAsListed, SettleTracker, statFile, type WatchedFile } from './folder.js';
+import { grown, isAsListed, oldestFirst, type Scan, SettleTracker, statFile, type WatchedFile } from './folder.js';
+import { FolderChanges } from './folder-changes.js';
 import { jobsOf } from './identity.js';
-import { outdatedCheck } from './listing-age.js';
 import { type Edit, type Memo, triesBefore, type WatchMemory } from './memory.js';
 import type { OldResults } from './old-results.js';
 import { stemOf } from './out-names.js';
 import { ReadLeases } from './read-leases.js';
 import { Records } from './records.js';
 import { fingerprintsAfter, outputsOf, resultFingerprints } from './result-fingerprints.js';
-import { cpuWait, ScanPace } from './scan-pace.js';
+import { CheckPace, cpuWait, ScanPace } from './scan-pace.js';
 import type { Setup } from './setup.js';
 import { TaskKeeping } from './task-keeping.js';
-import { writtenNow } from './writers.js';
+import { ProcSearch, writtenNow } from './writers.js';
 
 export type Attempt = Omit<Memo, 'state'>;
 
@@ -42,6 +42,10 @@ export interface Work {
   readonly growing: number;
 }
 
+const POLL_MS = 2_000;
+const MIN_PAUSE_MS = 10;
+/** A whole listing blocks the watch, so it waits for up to this long while a file is about to begin. */
+const LISTING_DELAY_MS = 10_000;
 /** Node's timers count whole milliseconds, so a pause until the next scan can end this much too early. */
 const TIMER_SLACK_MS = 2;
 /** The delay before retrying a file that has failed repeatedly for external causes. */
@@ -72,13 +76,20 @@ export class Backlog {
    * The files that are completely written but not yet processed, as of the last listing. Keyed by name, oldest first.
    */
   #due = new Map<string, WatchedFile>();
-  /** The names of the files that may still be being written. Only a new listing can move them to `#due`. */
-  #growing = new Set<string>();
-  /** Checks whether the last listing is outdated. Undefined while there is no usable listing. */
-  #isOutdated: (() => boolean) | undefined;
+  /** The files that may still be being written, by name. Only a new scan can move them to `#due`. */
+  #growing = new Map<string, WatchedFile>();
+  /** Undefined while there is no usable listing. */
+  #changes: FolderChanges | undefined;
+  /** Whether the last due file has ended since the last scan. */
+  #isDrained = false;
+  /** When the last scan began, in Unix milliseconds. */
+  #scannedAt = 0;
+  readonly #skipped = new Set<string>();
   #holdsFailedFile = false;
   readonly #pace = new ScanPace();
+  readonly #checkPace = new CheckPace();
   readonly #leases = new ReadLeases();
+  readonly #search = new ProcSearch();
 
   /** @param hold called after a failure that the file did not cause, to delay the jobs of all files */
   constructor(
@@ -111,12 +122,20 @@ export class Backlog {
 
   /** The time until the next scan is allowed. Scans are spaced out to limit their cost, see scan-pace.ts. */
   get msUntilScan(): number {
-    return this.#pace.msUntilScan;
+    return this.#changes?.isReliable === true ? this.#checkPace.msUntilCheck : this.#pace.msUntilScan;
+  }
+
+  /** How long to sleep before calling `next` again, unless a job ends. The sleep ends when a file has settled. */
+  get pauseMs(): number {
+    const pollMs = Math.min(POLL_MS, this.setup.options.settle ?? POLL_MS);
+    const wakeAt = Math.min(this.#scannedAt + pollMs, this.#settleTracker.nextAt);
+    const wantedMs = this.#changes === undefined ? pollMs : Math.min(pollMs, wakeAt - Date.now());
+    return Math.max(wantedMs, this.msUntilScan, MIN_PAUSE_MS);
   }
 
   /** Records that the watched folder or the output folder is missing. Call this instead of `next` while that lasts. */
   noteMissingFolder(running: readonly Attempt[]): void {
-    this.#isOutdated = undefined;
+    this.#changes = undefined;
     this.#encodes.noteMissingFolder(running);
     const names = running.map(({ name }) => name);
     this.oldResults.noteListing([], names);
@@ -124,14 +143,9 @@ export class Backlog {
 
   /** Chooses up to `slots` files that are not `running`. Lists the folder only if its files may have changed. */
   async next(running: ReadonlySet<string>, slots: number): Promise<Work> {
-    if (this.#isOutdated === undefined || this.msUntilScan <= TIMER_SLACK_MS) {
-      const startedAt = performance.now();
-      const isDue = this.#growing.size > 0 || (this.#isOutdated?.() ?? true);
-      const waitedMs = isDue ? await this.#list(running, slots) : 0;
-      this.#pace.noteScan(startedAt, waitedMs, isDue);
-    }
+    if (this.#mustScan || this.msUntilScan <= TIMER_SLACK_MS) await this.#scan(running, slots);
     const ready = await this.#choose(running, slots);
-    if (ready.length === 0 && this.#isOutdated === undefined) return this.next(running, slots);
+    if (ready.length === 0 && this.#mustScan) return this.next(running, slots);
     if (this.#due.size + this.#growing.size === 0) this.close();
     const others = (names: Pick<ReadonlySet<string>, 'size' | 'has'>): number =>
       names.size - [...running].filter((name) => names.has(name)).length;
@@ -141,6 +155,30 @@ export class Backlog {
   /** Ends the process that `next` starts to find writers. Call this before exiting. */
   close(): void {
     this.#leases.close();
+    this.#search.forget();
+  }
+
+  get #mustScan(): boolean {
+    return this.#changes === undefined || this.#isDrained;
+  }
+
+  /** Checks a local folder for changes, and lists it whole if that is due. Any other folder is always listed whole. */
+  async #scan(running: ReadonlySet<string>, slots: number): Promise<void> {
+    const changes = this.#changes;
+    const isCheap = this.#isDrained && changes?.isSmall === true;
+    this.#isDrained = false;
+    this.#scannedAt = Date.now();
+    if (changes?.isReliable === true && !isCheap) {
+      await this.#checkPace.run(() => this.#check(changes, running, slots));
+      const hasReady = slots > 0 && this.#due.size > [...running].filter((name) => this.#due.has(name)).length;
+      const delayMs = hasReady || Number.isFinite(this.#settleTracker.nextAt) ? LISTING_DELAY_MS : 0;
+      const isDue = Math.max(changes.msUntilListing, this.#pace.msUntilScan) + delayMs <= 0;
+      // `--once` ends with a whole listing, because only that shows that no file at all is left to process.
+      const isLast = this.setup.options.once === true && running.size + this.#due.size + this.#growing.size === 0;
+      if (changes.isReliable && !isDue && !isLast) return;
+    }
+    const startedAt = performance.now();
+    this.#pace.noteScan(startedAt, await this.#list(running, slots));
   }
 
   /**
@@ -155,7 +193,7 @@ export class Backlog {
       if (!isAsListed(file)) this.#putBack(file);
       else if (!this.#acceptOwnEdit(file)) chosen.push(file);
     }
-    const written = await writtenNow(chosen, this.#leases);
+    const written = await writtenNow(chosen, this.#leases, this.#search);
     if (written.size === 0) return chosen;
     for (const file of chosen) if (written.has(file.path)) this.#putBack(file);
     return this.#choose(running, slots);
@@ -195,24 +233,42 @@ export class Backlog {
     return { job, identity, count, isOwn, isUnusual: this.#memory.hasLeftAlone, copy };
   }
 
-  #putBack({ name }: WatchedFile): void {
-    this.#due.delete(name);
-    this.#growing.add(name);
+  #putBack(file: WatchedFile): void {
+    this.#due.delete(file.name);
+    this.#growing.set(file.name, file);
   }
 
-  /**
-   * Lists the folder, reports skipped and new files, and rebuilds `#due` and `#growing`.
-   * @returns the milliseconds that the listing spent waiting for a CPU, see {@link cpuWait}
-   */
-  async #list(running: ReadonlySet<string>, slots: number): Promise<number> {
-    const { options, reporter } = this.setup;
-    this.#isOutdated = undefined;
+  /** @returns the milliseconds that the listing spent waiting for a CPU, see {@link cpuWait} */
+  #list(running: ReadonlySet<string>, slots: number): Promise<number> {
+    this.#changes = undefined;
     const listedAt = Date.now();
     const found = this.#records.list(running);
-    const { files, links, unnamed, skipped, isShare } = found;
+    this.#skipped.clear();
+    this.#holdsFailedFile = false;
+    this.#reportSkipped(found);
+    this.#changes = new FolderChanges(this.setup.folder, found, listedAt);
+    return this.#sift(found.files, found.isShare, running, slots);
+  }
+
+  async #check(changes: FolderChanges, running: ReadonlySet<string>, slots: number): Promise<void> {
+    // An upload in progress must not cause a scan of its folder at each poll.
+    for (const file of this.#growing.values()) this.#growing.set(file.name, grown(file));
+    // If this fails halfway, the next scan lists the folder whole.
+    this.#changes = undefined;
+    const found = this.#records.listChanges(changes, this.#growing, running);
+    this.#changes = changes;
+    if (!changes.isReliable || (found === undefined && this.#growing.size === 0)) return;
+    for (const name of found?.names ?? []) this.#skipped.delete(name);
+    if (found !== undefined) this.#reportSkipped(found.scan);
+    const unchanged = [...this.#due.values(), ...this.#growing.values()].filter(({ name }) => !found?.names.has(name));
+    await this.#sift([...unchanged, ...(found?.scan.files ?? [])].sort(oldestFirst), false, running, slots);
+  }
+
+  #reportSkipped({ files, links, unnamed, skipped }: Scan): void {
+    const { options, reporter } = this.setup;
     const advice = options.attached === true ? 'touch it to try again' : 'add --retry';
     const failed = files.filter((file) => this.#memory.of(file.name)?.state === 'failed' && this.#isSettled(file));
-    this.#holdsFailedFile = failed.length > 0;
+    this.#holdsFailedFile ||= failed.length > 0;
     const earlier = failed
       .filter(({ name }) => this.#memory.failedEarlier(name))
       .map(({ name }) => ({ file: name, reason: `it failed in an earlier run; ${advice}` }));
@@ -221,17 +277,33 @@ export class Backlog {
     for (const { file, reason } of [...skipped, ...earlier]) {
       if (reporter.isNews(file, reason)) reporter.report({ event: 'skipped', file, reason });
     }
-    this.tally.skipped = links.length + unnamed.length + skipped.length + earlier.length;
+    for (const name of [...links, ...unnamed, ...[...skipped, ...earlier].map(({ file }) => file)])
+      this.#skipped.add(name);
+    this.tally.skipped = this.#skipped.size;
+  }
+
+  /**
+   * Rebuilds `#due` and `#growing` from `files`, and reports the new ones.
+   * @returns the milliseconds that it spent waiting for a CPU, see {@link cpuWait}
+   */
+  async #sift(
+    files: readonly WatchedFile[],
+    isShare: boolean,
+    running: ReadonlySet<string>,
+    slots: number,
+  ): Promise<number> {
+    const { reporter } = this.setup;
     const open = files.filter((file) => !this.#isSettled(file));
     const still = this.#settleTracker.sift(open, Date.now(), isShare);
+    const fresh = still.filter((file) => this.#due.get(file.name) !== file);
+    if (fresh.length > 0) this.#search.forget();
     // Store the listing before the `await` below, because a job may end meanwhile and update `#due`.
     this.#due = new Map(still.map((file) => [file.name, file]));
-    this.#growing = new Set(open.map(({ name }) => name).filter((name) => !this.#due.has(name)));
-    this.#isOutdated = outdatedCheck(found, listedAt);
+    this.#growing = new Map(open.filter(({ name }) => !this.#due.has(name)).map((file) => [file.name, file]));
     const waited = cpuWait();
-    const written = slots > 0 ? await writtenNow(still, this.#leases) : new Set();
+    const written = slots > 0 ? await writtenNow(fresh, this.#leases, this.#search) : new Set();
     const waitedMs = waited();
-    for (const file of still) if (written.has(file.path)) this.#putBack(file);
+    for (const file of fresh) if (written.has(file.path)) this.#putBack(file);
     const arrivals = open.filter(
       ({ name }) => this.#growing.has(name) && !running.has(name) && reporter.isNews(name, 'growing'),
     );
@@ -290,8 +362,10 @@ export class Backlog {
   #dropIfSettled(name: string): void {
     const file = this.#due.get(name);
     if (file !== undefined && this.#isSettled(file)) this.#due.delete(name);
-    // Force a new listing, because only that can show that no file is left to process.
-    if (this.#due.size === 0) this.#isOutdated = undefined;
+    // The file may have changed in place during its job.
+    if (file !== undefined) this.#changes?.follow(file);
+    // Force a new scan, because only that can show that no file is left to process.
+    this.#isDrained ||= this.#due.size === 0;
   }
 
   #remember(memo: Attempt, job: string, outcome: JobOutcome): void {

@@ -42,11 +42,22 @@ export interface Scan {
   readonly skipped: readonly Skipped[];
   /** The files whose names only `--exclude` rules out. It omits those in excluded folders. */
   readonly excluded: readonly string[];
-  /**
-   * The stats, by path, of each listed folder and of each file that is skipped only because it is empty. A change in
-   * them means that the listing is outdated (listing-age.ts).
-   */
-  readonly sources: ReadonlyMap<string, BigIntStats>;
+  /** The files that are skipped only because they are empty. */
+  readonly empty: readonly WatchedFile[];
+  /** Each folder that was read, with its stats from before that. The watched folder itself is `.`. */
+  readonly folders: ReadonlyMap<string, { readonly stats: BigIntStats; readonly names: readonly string[] }>;
+}
+
+/** Limits a scan to some folders, and to the new folders in them. See folder-changes.ts. */
+export interface ScanPart {
+  readonly rereads: ReadonlyMap<string, Reread>;
+  isKnown(folder: string): boolean;
+}
+
+export interface Reread {
+  readonly stats: BigIntStats;
+  /** Whether the scan looks at the entry with this name. */
+  examines(name: string): boolean;
 }
 
 /** A file or folder that is not encoded. */
@@ -92,6 +103,7 @@ export function scanFolder(
   withSubfolders: boolean,
   extensions?: readonly string[],
   exclude: readonly string[] = [],
+  part?: ScanPart,
 ): Scan {
   const isExcluded = nameMatcher(exclude);
   const files: WatchedFile[] = [];
@@ -99,9 +111,10 @@ export function scanFolder(
   const unnamed: string[] = [];
   const skipped: Skipped[] = [];
   const excluded: string[] = [];
-  const sources = new Map([[folder, statSync(folder, { bigint: true })]]);
+  const empty: WatchedFile[] = [];
+  const folders = new Map<string, { stats: BigIntStats; names: string[] }>();
   /** Adds one entry to the listing, or scans it if it is a subfolder. Returns a reason if it belongs in `skipped`. */
-  const take = (entry: Dirent, name: string, depth: number): string | undefined => {
+  const take = (entry: Dirent, name: string): string | undefined => {
     const path = join(folder, name);
     const seen = lstatSync(path, { bigint: true, throwIfNoEntry: false });
     if (seen === undefined) {
@@ -110,32 +123,43 @@ export function scanFolder(
     else if (seen.isDirectory()) {
       if (except !== '' && isSameFile(path, except)) return undefined;
       if (!withSubfolders) return NEEDS_SUBFOLDERS;
-      if (depth >= MAX_DEPTH) return `it is more than ${MAX_DEPTH} folders deep`;
-      sources.set(path, seen);
-      visit(name, depth + 1);
+      if (name.split('/').length > MAX_DEPTH) return `it is more than ${MAX_DEPTH} folders deep`;
+      if (part?.isKnown(name) !== true) visit(name, seen);
     } else if (!seen.isFile()) return 'it is not a regular file';
     else {
       const reason = whyNotEncoded(entry.name, extensions);
       if (reason !== undefined) return reason;
       if (seen.size === 0n) {
-        sources.set(path, seen);
+        empty.push({ name, path, ...factsOf(seen) });
         return 'it is empty so far';
       }
       files.push({ name, path, ...factsOf(seen) });
     }
     return undefined;
   };
-  const visit = (within: string, depth: number): void => {
+  const sort = (file: string, read: () => string | undefined): void => {
+    try {
+      const reason = read();
+      if (reason !== undefined) skipped.push({ file, reason });
+    } catch (error) {
+      if (file === '.') throw error;
+      // A subfolder may disappear during the scan, or belong to another user.
+      const { code } = error as NodeJS.ErrnoException;
+      if (code !== 'ENOENT') skipped.push({ file, reason: `it cannot be read (${code})`, isUnreadable: true });
+    }
+  };
+  const visit = (within: string, stats: BigIntStats, examines: Reread['examines'] = () => true): undefined => {
+    // Record the folder before reading it, so that a change of its rights is noticed if that fails.
+    folders.set(within, { stats, names: [] });
     const found = readdirSync(join(folder, within), { withFileTypes: true });
+    const names = found.map(({ name }) => name);
+    folders.set(within, { stats, names });
+    const examined = found.filter(({ name }) => examines(name));
+    if (examined.length === 0) return;
     // Include the excluded files here, so that their sidecars are still recognised.
-    const stems = new Set(
-      found
-        .map(({ name }) => name)
-        .filter(isMedia)
-        .map(stemOf),
-    );
+    const stems = new Set(names.filter(isMedia).map(stemOf));
     const fileNames = new Set(found.filter((entry) => entry.isFile()).map(({ name }) => name));
-    for (const entry of found) {
+    for (const entry of examined) {
       const file = join(within, entry.name);
       if (isHousekeeping(entry.name, entry.isDirectory())) continue;
       if (!entry.isDirectory() && isSidecar(entry.name, stems) && !hasExtension(entry.name, extensions ?? [])) continue;
@@ -144,27 +168,18 @@ export function scanFolder(
         if (entry.isFile() && !isResult && whyNotEncoded(entry.name, extensions) === undefined) excluded.push(file);
         continue;
       }
-      try {
-        const reason = isResult
-          ? 'it looks like a sidecar of another file; include it with --ext'
-          : take(entry, file, depth);
-        if (reason !== undefined) skipped.push({ file, reason });
-      } catch (error) {
-        // A subfolder may disappear during the scan, or belong to another user.
-        const { code } = error as NodeJS.ErrnoException;
-        if (code !== 'ENOENT') skipped.push({ file, reason: `it cannot be read (${code})`, isUnreadable: true });
-      }
+      sort(file, () =>
+        isResult ? 'it looks like a sidecar of another file; include it with --ext' : take(entry, file),
+      );
     }
   };
-  visit('', 0);
-  return {
-    files: files.sort((a, b) => a.changedAt - b.changedAt || (a.name < b.name ? -1 : 1)),
-    links,
-    unnamed,
-    skipped,
-    excluded,
-    sources,
-  };
+  if (part === undefined) visit('.', statSync(folder, { bigint: true }));
+  for (const [within, { stats, examines }] of part?.rereads ?? []) sort(within, () => visit(within, stats, examines));
+  return { files: files.sort(oldestFirst), links, unnamed, skipped, excluded, empty, folders };
+}
+
+export function oldestFirst(a: WatchedFile, b: WatchedFile): number {
+  return a.changedAt - b.changedAt || (a.name < b.name ? -1 : 1);
 }
 
 /** Whether the file is still the one that was listed, with the same size and time. */
@@ -174,6 +189,16 @@ export function isAsListed({ path, mark, inode, device }: WatchedFile): boolean 
     return now.mark === mark && now.inode === inode && now.device === device;
   } catch {
     return false;
+  }
+}
+
+/** The file as it is now, if it has only been written to since it was listed. Otherwise `file` itself. */
+export function grown(file: WatchedFile): WatchedFile {
+  try {
+    const seen = lstatSync(file.path, { bigint: true });
+    return seen.isFile() && seen.size > 0n && String(seen.ino) === file.inode ? { ...file, ...factsOf(seen) } : file;
+  } catch {
+    return file;
   }
 }
 
@@ -205,6 +230,8 @@ function factsOf(seen: BigIntStats): Omit<WatchedFile, 'name' | 'path'> {
 /** Tracks how long each file's size and mtime have been unchanged. */
 export class SettleTracker {
   #since = new Map<string, { readonly mark: string; readonly at: number }>();
+  /** When the next of the files that `sift` has held back will have settled, in Unix milliseconds. */
+  nextAt = Number.POSITIVE_INFINITY;
 
   /** @param settleMs replaces the default for the folder's file system */
   constructor(private readonly settleMs: number | undefined) {}
@@ -214,13 +241,16 @@ export class SettleTracker {
     const stillMs = this.settleMs ?? (isShare ? SETTLE_REMOTE_MS : SETTLE_MS);
     const before = this.#since;
     this.#since = new Map();
+    this.nextAt = Number.POSITIVE_INFINITY;
     return files.filter(({ name, mark, changedAt }) => {
       const known = before.get(name);
       const seen = known?.mark === mark ? known : { mark, at: now };
       this.#since.set(name, seen);
       // Ignore the timestamps on a share, because they come from another host's clock.
       const since = isShare ? seen.at : Math.min(seen.at, changedAt);
-      return now - since >= stillMs;
+      if (now - since >= stillMs) return true;
+      this.nextAt = Math.min(this.nextAt, since + stillMs);
+      return false;
     });
   }
 }

@@ -5,6 +5,7 @@
  * The watch records the name as gone, and clears that record when the present file's job has succeeded. For a task, the
  * record moves into `Memo.displaces` when the job is submitted, because the task may remove its file.
  */
+import { join } from 'node:path';
 import { WatchedJob } from '@reelhost/daemon/contracts/watched-job';
 import { runningHost } from '../config/paths.js';
 import { isMedia } from './file-kinds.js';
@@ -56,6 +57,15 @@ export class OldResults {
     this.#goneAtStart = [];
     this.#note(files, [...this.#knownNames(), ...running]);
     this.#hasListed = true;
+  }
+
+  /** Like `noteListing`, for a scan that has examined only `names`. */
+  noteChanges(files: readonly WatchedFile[], names: Iterable<string>, running: ReadonlySet<string>): void {
+    const isClaimed = (name: string): boolean => this.outNames?.outOf(join(this.setup.folder, name)) !== undefined;
+    const known = [...names].filter(
+      (name) => running.has(name) || this.memory.of(name) !== undefined || isClaimed(name),
+    );
+    this.#note(files, known);
   }
 
   /** Records whether the file has left the folder or returned. Call this after storing the outcome of its job. */

@@ -1,7 +1,8 @@
 /** Opens everything that a watch has stored, and lists its folder against it. Both the watch and `--mark-done` do so. */
 import { join } from 'node:path';
 import { FileIdentities } from './file-identities.js';
-import { isFat, isRemote, type Scan, scanFolder } from './folder.js';
+import { isFat, isRemote, type Scan, type ScanPart, scanFolder, type WatchedFile } from './folder.js';
+import type { Changes, FolderChanges } from './folder-changes.js';
 import { commandKey } from './identity.js';
 import { WatchMemory } from './memory.js';
 import { OldResults } from './old-results.js';
@@ -35,13 +36,29 @@ export class Records {
    * @param running the names of the files whose jobs run
    */
   list(running: Iterable<string>): Scan & { readonly isShare: boolean } {
-    const { folder, out, options } = this.setup;
-    const extensions = options.ext ?? (options.task === undefined ? undefined : ['*']);
-    const scan = scanFolder(folder, out, options.subfolders === true, extensions, options.exclude);
+    const { folder } = this.setup;
+    const scan = this.#scan();
     // Check the file system at each listing, because a disk may be mounted on the folder or removed at any time.
     const isShare = isRemote(folder);
     this.identities.noteListing(scan.files, !isShare && !isFat(folder));
     this.oldResults.noteListing(scan.files, running);
     return { ...scan, isShare };
+  }
+
+  /** Like `list`, but reads only what has changed since the last listing of a local folder, if anything has. */
+  listChanges(
+    changes: FolderChanges,
+    growing: ReadonlyMap<string, WatchedFile>,
+    running: ReadonlySet<string>,
+  ): Changes | undefined {
+    const found = changes.find(growing, (part) => this.#scan(part));
+    if (found !== undefined) this.oldResults.noteChanges(found.scan.files, found.names, running);
+    return found;
+  }
+
+  #scan(part?: ScanPart): Scan {
+    const { folder, out, options } = this.setup;
+    const extensions = options.ext ?? (options.task === undefined ? undefined : ['*']);
+    return scanFolder(folder, out, options.subfolders === true, extensions, options.exclude, part);
   }
 }

@@ -7,7 +7,12 @@ const SCAN_SHARE = 0.05;
  * longer if the previous listing of the folder was slow too.
  */
 const MAX_FIRST_PAUSE_MS = 60_000;
+/** The fraction of a core that the checks between whole listings take at most. With `SCAN_SHARE`, it is under a tenth. */
+const CHECK_SHARE = 0.04;
+/** Checks may use the share of this much past time at once, because a new file takes several of them in a row. */
+const CHECK_CREDIT_MS = 30_000;
 
+/** Paces the whole listings. */
 export class ScanPace {
   #nextScanAt = 0;
   #lastListingPauseMs = 0;
@@ -20,11 +25,28 @@ export class ScanPace {
    * @param startedAt a value of `performance.now()`
    * @param waitedMs how long the scan waited for a CPU, see {@link cpuWait}
    */
-  noteScan(startedAt: number, waitedMs: number, hasListed: boolean): void {
+  noteScan(startedAt: number, waitedMs: number): void {
     const now = performance.now();
     const pauseMs = startedAt + (now - startedAt - waitedMs) / SCAN_SHARE - now;
     this.#nextScanAt = now + Math.min(pauseMs, Math.max(MAX_FIRST_PAUSE_MS, this.#lastListingPauseMs));
-    if (hasListed) this.#lastListingPauseMs = pauseMs;
+    this.#lastListingPauseMs = pauseMs;
+  }
+}
+
+/** Paces the checks of a local folder by their CPU time, so that a busy host does not make them rarer. */
+export class CheckPace {
+  #nextCheckAt = Number.NEGATIVE_INFINITY;
+
+  get msUntilCheck(): number {
+    return this.#nextCheckAt - performance.now();
+  }
+
+  async run(check: () => Promise<void>): Promise<void> {
+    const from = Math.max(this.#nextCheckAt, performance.now() - CHECK_CREDIT_MS);
+    const before = process.cpuUsage();
+    await check();
+    const { user, system } = process.cpuUsage(before);
+    this.#nextCheckAt = from + (user + system) / 1_000 / CHECK_SHARE;
   }
 }
 

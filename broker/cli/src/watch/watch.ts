@@ -43,7 +43,6 @@ import { reporterFor } from './reporter.js';
 import { RETRY_MS, resolvePaths, type Setup, type WatchOptions } from './setup.js';
 import { lockForWatch } from './watch-lock.js';
 
-const POLL_MS = 2_000;
 /** How often a watch without work removes old spare copies. */
 const SWEEP_MS = 3_600_000;
 /** How long all files wait after a failure that the file did not cause. */
@@ -150,7 +149,7 @@ class Watcher {
       wasBusy = isBusy;
       // Disconnect while no job runs, because an idle host may exit.
       if (this.#running.size === 0) await this.#leaveHost();
-      await this.#pause(Math.max(Math.min(POLL_MS, options.settle ?? POLL_MS), this.#backlog.msUntilScan));
+      await this.#pause(this.#backlog.pauseMs);
     }
     if (this.#deadlockError !== undefined) throw this.#deadlockError;
     // `reelhost up` reports its own stop, so its watches do not.

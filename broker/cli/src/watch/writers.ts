@@ -10,16 +10,53 @@ import type { ReadLeases } from './read-leases.js';
 
 /** Keeps the command line of lsof within the limit of macOS. */
 const LSOF_BATCH = 200;
+/** A search serves further files for this many times its own duration, so that short jobs in a row share one. */
+const SEARCH_REUSE = 10;
+/** A job that takes longer than this is always followed by a new search. */
+const MAX_SEARCH_AGE_MS = 2_000;
+
+interface WriteDescriptor {
+  /** Its entry in `/proc`. */
+  readonly link: string;
+  readonly target: string;
+  /** Linux before 5.14 shows none. */
+  readonly inode: string | undefined;
+}
+
+/** Keeps the result of the last search of `/proc` for a moment, because its cost grows with all open files of the host. */
+export class ProcSearch {
+  #found: readonly WriteDescriptor[] = [];
+  #expiresAt = Number.NEGATIVE_INFINITY;
+
+  /** Call this before asking about a file that may have arrived since the last search. */
+  forget(): void {
+    this.#found = [];
+    this.#expiresAt = Number.NEGATIVE_INFINITY;
+  }
+
+  descriptors(): readonly WriteDescriptor[] {
+    const startedAt = performance.now();
+    if (startedAt < this.#expiresAt) return this.#found;
+    this.#found = searchProc();
+    const now = performance.now();
+    this.#expiresAt = now + Math.min((now - startedAt) * SEARCH_REUSE, MAX_SEARCH_AGE_MS);
+    return this.#found;
+  }
+}
 
 /** Returns the paths of the `files` that a process has open for writing. */
-export async function writtenNow(files: readonly WatchedFile[], leases: ReadLeases): Promise<ReadonlySet<string>> {
+export async function writtenNow(
+  files: readonly WatchedFile[],
+  leases: ReadLeases,
+  search: ProcSearch = new ProcSearch(),
+): Promise<ReadonlySet<string>> {
   if (files.length === 0) return new Set();
   if (process.platform !== 'linux') return writtenByLsof(files);
   const local = onLocalDisks(files).map(({ path }) => path);
   const answers = await leases.query(local);
   const answered = new Set(local.filter((_, at) => answers[at] !== 'unknown'));
   const others = files.filter(({ path }) => !answered.has(path));
-  const found = others.length === 0 ? [] : writtenByProc(others);
+  const found = others.length === 0 ? [] : writtenThrough(search.descriptors(), others);
   return new Set([...local.filter((_, at) => answers[at] === 'written'), ...found]);
 }
 
@@ -37,32 +74,42 @@ function onLocalDisks(files: readonly WatchedFile[]): WatchedFile[] {
 }
 
 /** Searches `/proc`, where only root sees other users' processes, and those that hide themselves, as SSH servers do. */
-function writtenByProc(files: readonly WatchedFile[]): Set<string> {
+function searchProc(): WriteDescriptor[] {
+  const found: WriteDescriptor[] = [];
+  for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
+    for (const descriptor of entries(`/proc/${pid}/fd`)) {
+      try {
+        const link = `/proc/${pid}/fd/${descriptor}`;
+        const target = readlinkSync(link);
+        if (!target.startsWith('/')) continue;
+        const info = readFileSync(`/proc/${pid}/fdinfo/${descriptor}`, 'utf8');
+        // The lowest two bits of the flags are the access mode: 0 is read-only, 1 write-only and 2 read-write.
+        if (Number(/^flags:\s+\d*(\d)$/m.exec(info)?.[1]) % 4 === 0) continue;
+        found.push({ link, target, inode: /^ino:\t(\d+)$/m.exec(info)?.[1] });
+      } catch {
+        // The process has closed the descriptor, or belongs to another user.
+      }
+    }
+  }
+  return found;
+}
+
+function writtenThrough(descriptors: readonly WriteDescriptor[], files: readonly WatchedFile[]): Set<string> {
   // Inode numbers are unique only per device, so /dev/null, which most processes write, may share one with a file.
   const byFile = new Map(files.map(({ device, inode, path }) => [`${device}:${inode}`, path]));
   const paths = new Set(files.map(({ path }) => path));
   const inodes = new Set(files.map(({ inode }) => inode));
   const written = new Set<string>();
-  for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
-    for (const descriptor of entries(`/proc/${pid}/fd`)) {
-      try {
-        const file = `/proc/${pid}/fd/${descriptor}`;
-        const name = readlinkSync(file);
-        if (!name.startsWith('/')) continue;
-        const info = readFileSync(`/proc/${pid}/fdinfo/${descriptor}`, 'utf8');
-        // The lowest two bits of the flags are the access mode: 0 is read-only, 1 write-only and 2 read-write.
-        if (Number(/^flags:\s+\d*(\d)$/m.exec(info)?.[1]) % 4 === 0) continue;
-        // Filter by inode first, because `stat` accesses the file's disk, which may hang. Linux before 5.14 shows no
-        // inode in fdinfo. A program that writes to a hung share can still block this check if its file has the inode
-        // number of a due file.
-        const inode = /^ino:\t(\d+)$/m.exec(info)?.[1];
-        if (inode !== undefined && !inodes.has(inode) && !paths.has(name)) continue;
-        const { dev, ino } = statSync(file, { bigint: true });
-        const path = byFile.get(`${dev}:${ino}`);
-        if (path !== undefined) written.add(path);
-      } catch {
-        // The process has closed the descriptor, or belongs to another user.
-      }
+  for (const { link, target, inode } of descriptors) {
+    // Filter by inode first, because `stat` accesses the file's disk, which may hang. A program that writes to a hung
+    // share can still block this check if its file has the inode number of a due file.
+    if (inode !== undefined && !inodes.has(inode) && !paths.has(target)) continue;
+    try {
+      const { dev, ino } = statSync(link, { bigint: true });
+      const path = byFile.get(`${dev}:${ino}`);
+      if (path !== undefined) written.add(path);
+    } catch {
+      // The process has closed the descriptor.
     }
   }
   return written;
