@@ -1,5 +1,5 @@
 /** Files that change during their jobs, by the task's hand or by a person's. */
-import { appendFileSync, mkdirSync } from 'node:fs';
+import { appendFileSync, mkdirSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
@@ -8,7 +8,16 @@ import * as writers from './writers.js';
 
 const DONE = { state: 'completed', result: null, resultJson: 'null' };
 const FAILED = { state: 'discarded', error: { type: 'command_failed', message: 'no', retryable: false } };
-const save = (name: string): void => appendFileSync(join(dir, 'in', name), 'x');
+let savedAtSec = Date.now() / 1_000 + 86_400;
+/**
+ * A watch takes files in the order of their last change, and the kernel gives the same time to saves within one tick. So
+ * each save gets a later mtime, which lies in the future so that it outweighs the ctime.
+ */
+function save(name: string): void {
+  appendFileSync(join(dir, 'in', name), 'x');
+  savedAtSec += 1;
+  utimesSync(join(dir, 'in', name), savedAtSec, savedAtSec);
+}
 const read = (): void => undefined;
 const saveTimes = (times: number) => (name: string) => times-- > 0 && save(name);
 
