@@ -71,9 +71,11 @@ export function declareWorkCommands(maker: CommandMaker): void {
     .option('--no-backup', 'keep no copy of a result that a job replaces')
     .option('--at-once <number>', 'how many files to process at once', parseCount, 1)
     .option('--settle <duration>', 'how long a file must stay unchanged (5s; network folders 60s)', parseDurationMs)
+    .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
     .option('--json', 'print JSON lines; the default when the output is not a terminal')
     .addOption(new Option('--attached', 'use the host that runs, start none').hideHelp())
     .action(async (folder: string, words: string[], options: WatchOptions) => {
+      if (options.config !== undefined) await (await import('../watch/configured-watches.js')).requireConfig(options);
       if (options.markDone === true)
         return maker.end(await (await import('../watch/mark-done.js')).markDone({ folder, words, options }));
       if (options.dryRun === true) throw usage('--dry-run needs --mark-done');

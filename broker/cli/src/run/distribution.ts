@@ -15,6 +15,8 @@ export interface DistributionFlags {
   readonly tokenFile?: string;
   readonly caFile?: string;
   readonly org?: string;
+  /** The configuration beside which a sender's credential lies. */
+  readonly config?: string | undefined;
 }
 
 export interface Distribution extends Pick<LocalRunOrder, 'chunkSec' | 'gateway'> {
@@ -25,7 +27,8 @@ export interface Distribution extends Pick<LocalRunOrder, 'chunkSec' | 'gateway'
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /** @throws CommandError usage */
-export function distributionOf({ chunk: chunkSec, gateway, tokenFile, caFile, org }: DistributionFlags): Distribution {
+export function distributionOf(flags: DistributionFlags): Distribution {
+  const { chunk: chunkSec, gateway, tokenFile, caFile, org } = flags;
   if (gateway === undefined) {
     if ((tokenFile ?? caFile ?? org) !== undefined) throw usage('--token-file, --ca-file and --org need --gateway URL');
     return { chunkSec };
@@ -38,7 +41,7 @@ export function distributionOf({ chunk: chunkSec, gateway, tokenFile, caFile, or
     `${url.username}${url.password}${url.search}${url.hash}` !== ''
   )
     throw usage('--gateway must be an address such as https://gateway.example.com, without a password or query');
-  const stored = storedCredential(configPath(), url.origin);
+  const stored = storedCredential(configPath(flags.config), url.origin);
   const variable = process.env['REELHOST_TOKEN'] ?? '';
   const path =
     tokenFile === undefined ? (variable === '' ? stored.tokenFile : undefined) : resolve(expandHome(tokenFile));

@@ -62,16 +62,18 @@ export interface TaskFacts {
 /** Connects to the host that runs, or starts one. @throws CommandError */
 export async function openTaskHost(options: HostChoice): Promise<BrokerClient> {
   const client = await openHost({ ...options, needsFfmpeg: false }, printNotice);
-  if (options.attached !== true) warnOfOtherConfig(requireStateDir(client), configPath(options.config));
+  if (options.attached !== true) warnOfOtherConfig(requireStateDir(client), options.config);
   return client;
 }
 
 /** Warns if the running host uses another configuration file, in which the task may be missing or different. */
-function warnOfOtherConfig(stateDir: string, wanted: string): void {
+function warnOfOtherConfig(stateDir: string, named: string | undefined): void {
+  const wanted = configPath(named);
   const up = readUpStatus(stateDir);
   if (up?.source === undefined || !isUpAlive(up)) return;
   // Do not warn about the default file if the user started the host, because `up --config FILE` is a deliberate choice.
-  const isExpected = Boolean(process.env['REELHOST_CONFIG']) || (up.config === LOCAL_HOST && existsSync(wanted));
+  const isExpected =
+    Boolean(named ?? process.env['REELHOST_CONFIG']) || (up.config === LOCAL_HOST && existsSync(wanted));
   const real = (file: string): string => (existsSync(file) ? realpathSync(file) : file);
   if (!isExpected || real(up.source.file) === real(wanted)) return;
   const used = up.source.digest === null ? 'no configuration' : up.source.file;

@@ -1,26 +1,28 @@
-/** Reads the configuration for `--mark-done`: the `[[watch]]` tables of a folder, and the names of the tasks. */
+/** Reads the configuration for `watch`: the `[[watch]]` tables of a folder, and the names of the tasks. */
 import { existsSync } from 'node:fs';
-import { readConfig } from '../config/config.js';
+import { readConfig, type UpConfig } from '../config/config.js';
 import { expandHome, hostPaths } from '../config/paths.js';
 import { usage } from '../exit-codes.js';
 import { adviceFor } from '../submit/task-host.js';
 import { addExtensions } from '../terminal/name-flags.js';
 import { expectedPath, type WatchArguments, type WatchOptions } from './setup.js';
 
+/** Checks the file of `--config`, which a running host would not read. @throws CommandError badConfig */
+export async function requireConfig(options: WatchOptions): Promise<void> {
+  await readConfig(hostPaths(options));
+}
+
 /**
  * Passes on only the keys that decide a watch's identity and its files. They must mean what they do in up/plan/plan.ts.
  * @throws CommandError usage if the folder has no `[[watch]]`, or badConfig
  */
 export async function configuredWatches(folder: string, options: WatchOptions): Promise<WatchArguments[]> {
-  const places = hostPaths(options);
-  const config = existsSync(places.config) ? await readConfig(places) : undefined;
-  const path = expectedPath(expandHome(folder));
-  const tables = config?.watch.filter((table) => expectedPath(table.folder) === path) ?? [];
-  if (config === undefined || tables.length === 0) {
+  const config = await readTablesOf(folder, options);
+  if (config === undefined) {
     const advice = 'put the new paths there first, or give the arguments of the watch, such as --out and --preset';
-    throw usage(`${places.config} has no [[watch]] of ${path}; ${advice}`);
+    throw usage(`${hostPaths(options).config} has no [[watch]] of ${expectedPath(expandHome(folder))}; ${advice}`);
   }
-  return tables.map(({ folder, command = [], out, preset, task, args, ext, exclude = [], subfolders }) => ({
+  return config.watch.map(({ folder, command = [], out, preset, task, args, ext, exclude = [], subfolders }) => ({
     folder,
     words: command,
     options: {
@@ -35,6 +37,26 @@ export async function configuredWatches(folder: string, options: WatchOptions): 
       ...(ext !== undefined && { ext: addExtensions(ext.join(',')) }),
     },
   }));
+}
+
+/**
+ * Adds the configuration's state directory if it has a `[[watch]]` of the folder, because the host looks for the marks
+ * there. `--state-dir` wins.
+ * @throws CommandError badConfig
+ */
+export async function withConfiguredState(folder: string, options: WatchOptions): Promise<WatchOptions> {
+  const config = options.stateDir === undefined ? await readTablesOf(folder, options) : undefined;
+  return config === undefined ? options : { ...options, stateDir: config.stateDir };
+}
+
+/** Returns the configuration with only the `[[watch]]` tables of the folder, or undefined if it has none. */
+async function readTablesOf(folder: string, options: WatchOptions): Promise<UpConfig | undefined> {
+  const places = hostPaths(options);
+  if (!existsSync(places.config)) return undefined;
+  const config = await readConfig(places);
+  const path = expectedPath(expandHome(folder));
+  const watch = config.watch.filter((table) => expectedPath(table.folder) === path);
+  return watch.length === 0 ? undefined : { ...config, watch };
 }
 
 /**

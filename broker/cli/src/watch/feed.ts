@@ -54,6 +54,8 @@ export interface Feed {
   readonly title: string;
   /** Describes the command or task. With the two folders, it identifies the watch's stored state (`commandKey`). */
   readonly key: string | readonly string[];
+  /** An encode's arguments, with `{in}` and `{out}`. */
+  readonly template?: readonly string[];
   /** Whether a job would overwrite the result of another file with the same `{out}`. */
   readonly overwrites: boolean;
   /** Connects to a host that can do the work. @throws CommandError */
@@ -79,7 +81,6 @@ export function feedOf(words: readonly string[], flags: FeedFlags): Feed {
 
 function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
   const template = templateOf(words, flags.preset);
-  const suffix = longestSuffix(template);
   const preset = presetOrder(flags);
   const damage = preset === undefined && flags.allowDamaged === true && { allowDamaged: true };
   const tokenFile = flags.gateway === undefined ? undefined : process.env[TOKEN_FILE_VARIABLE];
@@ -89,11 +90,12 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
   return {
     title: flags.preset ?? 'with your command',
     key: flags.preset ?? template,
+    template,
     overwrites: false,
     mayEdit: async () => false,
     open: (signal) => openHost({ ...flags, signal, isWatch: true }, printNotice),
     async submit(client, { id, file: { path, mark, name }, out, outName, results, needsBackup, inherited }) {
-      const argv = fillIn(template, path, join(out, dirname(outName), fitStem(basename(outName), suffix)));
+      const argv = fillIn(template, path, join(out, fitOutName(outName, template)));
       const keepsNothing = flags.backup === false;
       const mustKeep = needsBackup || (!keepsNothing && !keepsEveryResult(client));
       const found = { path, mark, results, needsBackup: mustKeep, keepsNothing, inherited, outFolder: out };
@@ -120,6 +122,11 @@ function templateOf(words: readonly string[], preset: string | undefined): reado
   if (preset === undefined && has('{in}') && has('{out}')) return own;
   const example = '-- -i {in} -c:v libx265 {out}.mkv';
   throw usage(`give either --preset NAME (see: reelhost presets), --task NAME, or a command: ${example}`);
+}
+
+/** Shortens an encode's `{out}` so that the names of all its outputs fit into a file name. */
+export function fitOutName(outName: string, template: readonly string[]): string {
+  return join(dirname(outName), fitStem(basename(outName), longestSuffix(template)));
 }
 
 /** The longest suffix that the command appends to `{out}` within one file name. */

@@ -11,7 +11,9 @@ import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { isFolder } from '../config/paths.js';
 import { CommandError, ExitCode, usage } from '../exit-codes.js';
 import { printNotice } from '../terminal/terminal.js';
-import { configuredWatches, unknownTaskWarning } from './configured-watches.js';
+import { configuredWatches, unknownTaskWarning, withConfiguredState } from './configured-watches.js';
+import { EarlierRecords } from './earlier-records.js';
+import { type FindMissing, missingOutputs } from './encode-outputs.js';
 import { feedOf } from './feed.js';
 import { NEEDS_SUBFOLDERS, type Skipped, type WatchedFile } from './folder.js';
 import { claimForMarks, longerResults, reserveForExcluded } from './marked-names.js';
@@ -22,19 +24,27 @@ import { reporterFor, skippedText } from './reporter.js';
 import { ResultNames } from './result-names.js';
 import { expectedPaths, knowsResults, requireOwnOut, resolvePaths, type Setup, type WatchArguments } from './setup.js';
 import { lockForMarks, type Release } from './watch-lock.js';
-import { stateFilesOf } from './watch-state.js';
+import { stateFilesOf, stateFolderOf } from './watch-state.js';
 
 /** The flags that describe a watch. Without any of them, the folder's `[[watch]]` tables do. */
 const WATCH_FLAGS = ['out', 'preset', 'task', 'args', 'ext', 'exclude', 'subfolders'] as const;
+
+const UNFINISHED_ELSEWHERE = "another watch's job for a file of this name, size and time has failed or is unfinished";
 
 /** What is to be marked for one watch. */
 interface Plan {
   readonly setup: Setup;
   readonly records: Records;
   readonly results: ResultNames;
+  /** Undefined unless the watch encodes, and the names of its outputs are known. */
+  readonly findMissing: FindMissing | undefined;
   readonly files: readonly WatchedFile[];
+  /** Those of `files` that equal both a done record and a failed or unfinished one. */
+  readonly doubtful: readonly WatchedFile[];
   /** The files whose record shows a failed or unfinished job. */
   readonly skipped: readonly WatchedFile[];
+  /** The files that equal a failed or unfinished record of another watch, and no done one. */
+  readonly unfinished: readonly WatchedFile[];
   /** The files and folders that cannot be read. Once they can, the watch runs their files again. */
   readonly unreadable: readonly Skipped[];
   /** The subfolders that are not entered. A watch with `--subfolders` runs their files again. */
@@ -55,7 +65,9 @@ export async function markDone({
     const bare = 'only a bare "reelhost watch FOLDER --mark-done" uses the [[watch]] tables of the configuration';
     throw usage(`give either --preset NAME, --task NAME, or a command, as for the watch; ${bare}`);
   }
-  const watches = isDescribed ? [{ folder, words, options }] : await configuredWatches(folder, options);
+  const watches = isDescribed
+    ? [{ folder, words, options: await withConfiguredState(folder, options) }]
+    : await configuredWatches(folder, options);
   const setups: Setup[] = [];
   for (const each of watches) setups.push(await setupOf(each, dryRun));
   const locks = new Map<string, Release>();
@@ -64,7 +76,10 @@ export async function markDone({
       const { lock } = stateFilesOf(setup);
       if (!locks.has(lock)) locks.set(lock, await lockForMarks(setup));
     }
-    const plans = setups.map((setup) => planOf(setup, dryRun));
+    // A watch that ran from the command line before the move has its records in the default state directory.
+    const earlier = new EarlierRecords([options, ...setups.map((setup) => setup.options)].map(stateFolderOf));
+    const plans: Plan[] = [];
+    for (const setup of setups) plans.push(await planOf(setup, earlier, dryRun));
     for (const plan of plans) claimOutNames(plan, plans);
     for (const plan of plans) mark(plan, dryRun, await unknownTaskWarning(plan.setup.options));
   } finally {
@@ -83,27 +98,34 @@ async function setupOf({ folder, words, options }: WatchArguments, isDryRun: boo
   return { ...parts, ...paths };
 }
 
-function planOf(setup: Setup, isDryRun: boolean): Plan {
+async function planOf(setup: Setup, earlier: EarlierRecords, isDryRun: boolean): Promise<Plan> {
   const records = new Records(setup, isDryRun);
   const files: WatchedFile[] = [];
   const skipped: WatchedFile[] = [];
+  const unfinished: WatchedFile[] = [];
   const scan = records.list([]);
   for (const file of scan.files.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
     const memo = records.memory.of(file.name);
     if (memo !== undefined && memo.state !== 'done') skipped.push(file);
-    else if (memo?.identity !== records.identities.of(file)) files.push(file);
+    else if (memo?.identity === records.identities.of(file)) continue;
+    else if (earlier.outcomeOf(file) === 'unfinished') unfinished.push(file);
+    else files.push(file);
   }
+  const doubtful = files.filter((file) => earlier.outcomeOf(file) === 'both');
   const unreadable = scan.skipped.filter(({ isUnreadable }) => isUnreadable);
   const folders = scan.skipped.filter(({ reason }) => reason === NEEDS_SUBFOLDERS);
   const results = new ResultNames(setup.out);
-  return { setup, records, results, files, skipped, unreadable, folders, excluded: scan.excluded };
+  const findMissing = setup.feed.template && (await missingOutputs(setup.feed.template, setup.out));
+  const { excluded } = scan;
+  return { setup, records, results, findMissing, files, doubtful, skipped, unfinished, unreadable, folders, excluded };
 }
 
 /** Includes the files of the other tasks with this output folder, because they compete for the same names. */
 function claimOutNames({ setup, records: { outNames }, results }: Plan, all: readonly Plan[]): void {
   if (outNames === undefined) return;
   const competitors = all.filter((plan) => plan.setup.feed.overwrites && plan.setup.out === setup.out);
-  const files = competitors.flatMap((plan) => plan.files);
+  // An unfinished file may have the result of an earlier version, which no other file may take for its own.
+  const files = competitors.flatMap((plan) => [...plan.files, ...plan.unfinished]);
   outNames.refresh();
   // A file that one watch excludes may be marked for another, or have its `{out}` from an earlier job.
   const marked = new Set(files.map(({ path }) => path));
@@ -114,11 +136,15 @@ function claimOutNames({ setup, records: { outNames }, results }: Plan, all: rea
 }
 
 function mark(plan: Plan, dryRun: boolean, taskWarning: string | undefined): void {
-  const { setup, records, files, skipped, unreadable, folders } = plan;
+  const { setup, records, files, doubtful, skipped, unfinished, unreadable, folders } = plan;
   const { folder, out, feed, reporter } = setup;
   const notices = [
-    ...(knowsResults(setup) ? files.flatMap(({ name, path }) => missingResultWarning(name, path, plan) ?? []) : []),
+    ...(knowsResults(setup) ? files.flatMap((file) => missingResultWarning(file, plan) ?? []) : []),
     ...skipped.map(({ name }) => `note: ${name} is not marked, because its last job has failed or is unfinished`),
+    ...unfinished.map(({ name }) => `note: ${name} is not marked, because ${UNFINISHED_ELSEWHERE}`),
+    ...doubtful.map(
+      ({ name }) => `warning: ${name} is marked, although ${UNFINISHED_ELSEWHERE}; if it needs a job, touch it`,
+    ),
     ...unreadable.map(
       ({ file, reason }) => `warning: ${file} is not marked, because ${reason}; make it readable, and mark again`,
     ),
@@ -133,17 +159,22 @@ function mark(plan: Plan, dryRun: boolean, taskWarning: string | undefined): voi
   }
   for (const { name } of dryRun ? files : []) reporter.report({ event: 'markable', file: name });
   for (const line of notices) printNotice(line);
-  const counts = { marked: files.length, skipped: skipped.length };
+  const counts = { marked: files.length, skipped: skipped.length + unfinished.length };
   reporter.report({ event: 'marked', folder, out, command: feed.title, ...counts, dryRun });
 }
 
-function missingResultWarning(name: string, path: string, { setup, records, results }: Plan): string | undefined {
+function missingResultWarning(file: WatchedFile, { setup, records, results, findMissing }: Plan): string | undefined {
+  const { name, path } = file;
+  const warning = (detail: string): string =>
+    `warning: ${name} has no result in ${setup.out}${detail}; once it is marked, it gets a job only if you save or touch it`;
+  const missing = findMissing?.(file);
+  if (missing !== undefined) return missing.length === 0 ? undefined : warning(` named ${missing.join(' or ')}`);
   const outName = records.outNames?.outOf(path) ?? stemOf(name);
   if (results.has(outName)) return undefined;
   const isInDoubt = outName !== stemOf(name) && (results.has(stemOf(name)) || longerResults(name, results).length > 0);
   return isInDoubt
     ? `warning: ${name} has no result under its {out}, ${outName}; those with a similar name may be another file's, and stay`
-    : `warning: ${name} has no result in ${setup.out}; once it is marked, it gets a job only if you save or touch it`;
+    : warning('');
 }
 
 /** Keeps what the file's earlier record knows about its results and about the task. */

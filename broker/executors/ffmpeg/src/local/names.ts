@@ -119,7 +119,7 @@ function renameInput(file: GivenFile, { names, scratch, columns }: Renaming): st
 }
 
 /** Renames the files of one output. It accesses no disk, unless `names` does. */
-export function renameOutput(file: GivenFile, names: Namer): string {
+export function renameOutput(file: GivenFile, names: Pick<Namer, 'output'>): string {
   const format = formatOf(file);
   // The null muxer opens nothing, whatever the name: /dev/null, NUL.
   if (format === 'null') return '-';
