@@ -1,7 +1,6 @@
 /** Tells `--mark-done` which outputs of a file's encode are missing, by the names that the encode would give them. */
 import { existsSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
-import type { OutputName } from '@reelhost/executor-ffmpeg/internal';
 import { fillIn } from '../config/presets.js';
 import { fitOutName } from './feed.js';
 import type { WatchedFile } from './folder.js';
@@ -20,7 +19,7 @@ export async function missingOutputs(template: readonly string[], out: string): 
   const { outputNamesOf } = await import('@reelhost/executor-ffmpeg/internal');
   const outputs = (outputNamesOf(template) ?? [])
     .filter(({ name }) => name.includes('{out}'))
-    .map(firstNamesOf)
+    .map(({ name, isTemplate, firstNumbers }) => (isTemplate ? firstNamesOf(name, firstNumbers) : [name]))
     .filter((names) => names.length > 0);
   if (outputs.length === 0) return undefined;
   return ({ name, path }) => {
@@ -32,9 +31,8 @@ export async function missingOutputs(template: readonly string[], out: string): 
   };
 }
 
-/** Returns the names that the output's first file can have, or none if it has a field other than a number. */
-function firstNamesOf({ name, isTemplate, firstNumbers }: OutputName): string[] {
-  if (!isTemplate || !name.includes('%')) return [name];
+/** Returns the names that a template's first file can have, or none if it has a field other than a number. */
+function firstNamesOf(name: string, firstNumbers: readonly string[]): string[] {
   return firstNumbers
     .map((first) => name.replace(NUMBER_FIELD, (_, digits: string) => first.padStart(Number(digits), '0')))
     .filter((each) => !each.includes('%'));

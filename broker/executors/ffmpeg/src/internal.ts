@@ -2,4 +2,4 @@
 
 export { checkText } from './core/argv/text-check.js';
 export { localMessage } from './core/argv/verdict.js';
-export { type OutputName, outputNamesOf } from './local/output-names.js';
+export { outputNamesOf } from './local/output-names.js';

@@ -2,7 +2,7 @@
 import { splitFfmpeg } from '../core/argv/command-line.js';
 import { renameOutput } from './names.js';
 
-export interface OutputName {
+interface OutputName {
   readonly name: string;
   /** Whether the muxer fills in fields such as `%03d`, which are plain text in any other name. */
   readonly isTemplate: boolean;
