@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { LOGIN_SOCKET_VARIABLE } from '@reelhost/daemon/contracts/login-socket';
-import { readNamedPauses, removeEndedPauses } from '@reelhost/daemon/contracts/named-pauses';
+import { type NamedPause, readNamedPauses, removeEndedPauses } from '@reelhost/daemon/contracts/named-pauses';
 import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
 import { readGate, recordPauseEnd, watchGateFiles } from '@reelhost/daemon/contracts/work-gate';
 import type { LifeLock } from '@reelhost/daemon/fs/life-lock';
@@ -83,6 +83,11 @@ export async function serveLocked(
   const directories = new SessionDirectories(stateDirectory, hostReserveBytes);
   const orders: CommandOrders = new CommandOrders(stateDirectory, journal, log, () => engine.view);
   const settings = { ...options.settings, maxConnections: connectionLimit(options.settings.maxConnections) };
+  let knownPauses: readonly NamedPause[] = [];
+  const readPauses = (): readonly NamedPause[] => {
+    knownPauses = readNamedPauses(stateDirectory, knownPauses);
+    return knownPauses;
+  };
   const engine = createEngine(settings, opened, directories, {
     policy,
     hostClockMs: startHostClock(stateDirectory, log),
@@ -91,7 +96,7 @@ export async function serveLocked(
     endingMarkerOf: (jobId) => endingMarkerOf(outputDirOf(stateDirectory), jobId),
     hasEndingMarker: (jobId) => endingSince(outputDirOf(stateDirectory), jobId) !== undefined,
     isPaused: () => !readGate(stateDirectory).isOpen,
-    pauses: () => readNamedPauses(stateDirectory),
+    pauses: readPauses,
     reloadPolicy: () => {
       const next = readPolicyFile(options.policy, socketLocation.path);
       if (typeof next === 'string') return next;
@@ -247,7 +252,7 @@ export async function serveLocked(
       () => {
         const gate = readGate(stateDirectory);
         recordPauseEnd(stateDirectory);
-        const named = readNamedPauses(stateDirectory);
+        const named = readPauses();
         removeEndedPauses(stateDirectory);
         const { isPaused, pauses } = engine.view;
         if (gate.isOpen === isPaused || !isDeepStrictEqual(named, pauses)) take({ kind: 'gateChanged' });

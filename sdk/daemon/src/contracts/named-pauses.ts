@@ -4,7 +4,7 @@
  * without deleting its successor. The host's pause is in another file, so an earlier release never takes a named pause
  * for that of the host.
  */
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeWhole } from '../fs/whole-file.js';
 import { flushFolderSync } from '../platform/flush.js';
@@ -34,9 +34,11 @@ export interface NamedPause extends PauseTarget {
 type Stored = NamedPauseFile & { readonly file: string };
 type Terms = Pick<NamedPauseFile, 'note' | 'until' | 'untilUptimeSec'>;
 
-/** Lists the pauses in force, oldest first. An unreadable file counts as no pause. */
-export function readNamedPauses(stateDir: string): NamedPause[] {
-  const latest = new Map(readStored(stateDir).map((pause) => [labelOf(pause), pause]));
+/** Lists the pauses in force, oldest first. Returns `known` if a read fails, so that a fault ends no pause. */
+export function readNamedPauses(stateDir: string, known: readonly NamedPause[] = []): readonly NamedPause[] {
+  const stored = unlessFailing(() => readStored(stateDir));
+  if (stored === undefined) return known;
+  const latest = new Map(stored.map((pause) => [labelOf(pause), pause]));
   return [...latest.values()].flatMap((pause) => {
     const until = endOf(stateDir, pause);
     return until === undefined ? [] : { kind: pause.kind, name: pause.name, note: pause.note ?? null, until };
@@ -84,16 +86,23 @@ function remove(stateDir: string, pauses: readonly Stored[]): void {
   if (pauses.length > 0) flushFolderSync(stateDir);
 }
 
+/** Skips a file that is invalid, or that this user may not read. @throws any other error of the file system */
 function readStored(stateDir: string): Stored[] {
-  const entries = unlessFailing(() => readdirSync(stateDir, { withFileTypes: true })) ?? [];
-  return entries
-    .filter((entry) => entry.isFile() && entry.name.startsWith(NAMED_PAUSE_PREFIX) && entry.name.endsWith('.json'))
-    .flatMap(({ name }): Stored | [] => {
-      const file = join(stateDir, name);
-      const pause = unlessFailing((): NamedPauseFile | null => JSON.parse(readFileSync(file, 'utf8')));
-      return pause?.schema === SCHEMA ? { ...pause, file } : [];
-    })
-    .sort((a, b) => Date.parse(a.requestedAt) - Date.parse(b.requestedAt));
+  const stored: Stored[] = [];
+  for (const entry of existsSync(stateDir) ? readdirSync(stateDir, { withFileTypes: true }) : []) {
+    if (!entry.isFile() || !entry.name.startsWith(NAMED_PAUSE_PREFIX) || !entry.name.endsWith('.json')) continue;
+    const file = join(stateDir, entry.name);
+    try {
+      const pause: NamedPauseFile | null = JSON.parse(readFileSync(file, 'utf8'));
+      if (pause?.schema === SCHEMA) stored.push({ ...pause, file });
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      // Another `pause` may have replaced the file since the listing, which then lacks its successor.
+      if (code === 'ENOENT') return readStored(stateDir);
+      if (!(error instanceof SyntaxError) && code !== 'EACCES') throw error;
+    }
+  }
+  return stored.sort((a, b) => Date.parse(a.requestedAt) - Date.parse(b.requestedAt));
 }
 
 function unlessFailing<T>(read: () => T): T | undefined {
