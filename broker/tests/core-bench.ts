@@ -23,6 +23,7 @@ export class CoreBench {
   #engine: Engine;
   readonly #journal = new Journal(':memory:', 'normal');
   paused = false;
+  pauses = [];
   /** Raise it, and every process id means another process. */
   boots = 0;
   /** The pids of the host's living processes. */
@@ -291,7 +292,7 @@ export class CoreBench {
       hostClockMs: 0,
       umask: 0o022,
       isPaused: () => this.paused,
-      pauses: () => [],
+      pauses: () => this.pauses,
       takeClaim: (id: string) => this.claims.delete(id),
       copyOrder: (orderId: string, jobId: string) => void this.copiedOrders.push([orderId, jobId]),
       endingMarkerOf: (id: string) => `/${id}/ending`,

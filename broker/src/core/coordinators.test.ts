@@ -63,3 +63,16 @@ it("adds to a coordinator's progress what blocks its parts or its own work", () 
   expect(h.started()).toEqual([benchmark]);
   expect([told(2), h.finish(benchmark), told(2)]).toEqual([`the host, held by job ${benchmark}`, [], undefined]);
 });
+
+it('a named pause lets the parts of a running job finish, and counts them as that one job', () => {
+  const h = new SharedHost({}, {});
+  h.executor('t', { max_concurrency: 2 });
+  const whole = h.submit('t');
+  expect([h.started(), coordinate(h, whole)]).toEqual([[whole], []]);
+  h.pauses = [{ kind: 'task', name: 't' }];
+  h.reload({});
+  h.submit('t');
+  const parts = [1, 2].map(() => h.submit('t', { queue: partsQueue(whole) }));
+  expect(h.started()).toEqual(parts);
+  expect(h.ask('inspect', { what: 'stats' }).data.pauses).toMatchObject([{ running: [whole] }]);
+});

@@ -167,6 +167,14 @@ describe.runIf(requires('python')).concurrent('a paused executor', () => {
     expect(log.filter((line) => /up\.part_started.*executor stt/.test(line))).toHaveLength(names.length);
   });
 
+  test('is not said to wait for its resources if it is resident and has never loaded', async ({ owner }) => {
+    owner.configure(`[resources]\ngpu = 1\n${python('stt', 'resident = true\nuses = ["gpu"]')}`);
+    await owner.ok('pause', 'stt');
+    await owner.up();
+    await eventually(async () => expect(await partOf(owner, 'executor stt')).toMatchObject({ phase: 'standby' }));
+    expect(await owner.status()).toMatchObject({ state: 'healthy', warnings: [] });
+  });
+
   test('keeps its job if the broker knows it by another name', async ({ owner }) => {
     const env = `"env", "TAY_SOCKET_PATH=${owner.places.socket}", "REELHOST_EXECUTOR_NAME=mine",`;
     await owner.up(python('stt', 'stop_sec = 1').replace('"env",', env) + python('other'));
@@ -201,10 +209,14 @@ describe.runIf(requires('python')).concurrent('a paused executor', () => {
 
 test('an encode waits for the paused ffmpeg executor of a host on demand', async ({ owner }) => {
   await owner.ok('pause', 'ffmpeg');
-  const id = await owner.ok('run', '--detach', '--', ...'ffmpeg -f lavfi -i testsrc=s=32x32:d=1 out.mkv'.split(' '));
+  const command = 'ffmpeg -f lavfi -i testsrc=s=32x32:d=1 out.mkv'.split(' ');
+  const id = await owner.ok('run', '--detach', '--', ...command);
+  await waitsFor(owner, id, 'ffmpeg is paused');
   expect(await partOf(owner, 'executor ffmpeg')).toMatchObject({ phase: 'standby' });
   expect((await owner.status()).state).toBe('healthy');
   await owner.ok('resume', 'ffmpeg');
   await owner.ok('wait', id);
   expect(existsSync(join(owner.dir, 'out.mkv'))).toBe(true);
+  await owner.ok('pause', '--queue', 'default');
+  expect((await owner.run('run', '--detach', '-y', '--', ...command)).err).toContain('new jobs wait: queue default');
 });

@@ -18,6 +18,7 @@ import { requireCurrentRelease, requireStateDir } from '../client/connect/connec
 import { keepHost, openHost, untilLost } from '../client/host/local-host.js';
 import { clearFleetOf } from '../client/jobs/cancelled-encode.js';
 import { type JobFlags, jobOptions } from '../client/jobs/job-options.js';
+import { printPauseNotices } from '../client/jobs/pause-notice.js';
 import { INTERRUPTED } from '../client/progress/job-progress.js';
 import { awaitOwnJob, endWithFailure, enqueueOwnJob, type OwnJob } from '../client/steps/own-job.js';
 import {
@@ -158,6 +159,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     let confinement = await reportConfinement(client, command);
     releaseHost();
     if (options.detach === true) {
+      await printPauseNotices(client, { task: LOCAL_RUN_TASK, queue: terms.queue });
       if (options.json === true) printJson({ schema: 'reelhost.run/1', id, ...confinement });
       else print(id);
       return ExitCode.done;

@@ -38,13 +38,17 @@ function covers(pause: PauseTarget, { definition }: Job, executor: string | null
   return pause.kind === 'executor' ? pausesExecutor(pause, executor) : definition[pause.kind] === pause.name;
 }
 
+/** Another user's job is not treated as a part, because that user could submit to any job's queue of parts. */
+function wholeOf(core: Core, { foreign, definition }: Job): Job | undefined {
+  return foreign === 'submitted' ? undefined : core.jobs.get(wholeOfQueue(definition.queue) ?? '');
+}
+
 /** The executions that cannot end without `job`, directly or not. A wait with `passive_wait` does not count. */
 function runsThatNeed(core: Core, job: Job): Execution[] {
   const runs: Execution[] = [];
   const jobs = new Set([job]);
   for (const each of jobs) {
-    // Another user's job is not treated as a part, because that user could submit to any job's queue of parts.
-    const whole = each.foreign === 'submitted' ? undefined : core.jobs.get(wholeOfQueue(each.definition.queue) ?? '');
+    const whole = wholeOf(core, each);
     const ofWhole = whole === undefined ? null : executionOf(core, whole);
     for (const run of [...ancestorsOf(core, each), ...activeWaitersOf(core, each), ...(ofWhole ? [ofWhole] : [])]) {
       runs.push(run);
@@ -72,7 +76,10 @@ export function runsBehindPauses(core: Core, pauses: readonly PauseTarget[] = co
 
 /** Describes each pause for `inspect`. `resting` are the executions that wait for the end of any pause. */
 export function pausesView(core: Core, resting: ReadonlySet<Execution>): NonNullable<StatsView['pauses']> {
-  const rootOf = ({ id, step }: Job): string => step?.root ?? id;
+  const rootOf = (job: Job): string => {
+    const { id, step } = job.step === null ? (wholeOf(core, job) ?? job) : job;
+    return step?.root ?? id;
+  };
   // A coordinator makes no progress during the host's pause, which holds its parts back.
   const working = [...core.executions.values()].filter(
     (run) => !resting.has(run) && !(core.isPaused && core.coordinators.has(run)),

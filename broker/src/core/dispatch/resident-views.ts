@@ -6,6 +6,7 @@ import { countOf, type Needs, unitsOf } from '../model/needs.js';
 import { processNeeds, type Resident } from '../model/resident.js';
 import { distinctUnits } from '../model/shares.js';
 import { blockingResidents, type Demand } from '../sharing/eviction.js';
+import { isExecutorPaused } from '../sharing/paused-executors.js';
 import { isBusy, rulesOf } from '../sharing/residents.js';
 import type { Core } from '../state.js';
 
@@ -36,13 +37,21 @@ export function idleHolders(core: Core, isCompetitor: (needs: Needs) => boolean)
 }
 
 /**
- * A suffix for the waiting message of a job without an executor. It names the resident executors whose tasks are
- * unknown.
+ * A suffix for the waiting message of a job without an executor. It names the resident and the paused executors whose
+ * tasks are unknown.
  */
 export function firstStartsText(core: Core): string {
-  return [...core.residents.values()]
-    .filter((each) => each.record.registration === null && rulesOf(core, each).start_id !== undefined)
-    .map(({ name, isActive }) => `; ${name} ${isActive ? 'is loading' : 'has not loaded yet'}`)
+  const residents = [...core.residents.values()].filter(
+    (each) => each.record.registration === null && rulesOf(core, each).start_id !== undefined,
+  );
+  const others = [...core.standby].flatMap(([name, { placeholder }]) =>
+    placeholder.tasks.size === 0 ? { name, isActive: false } : [],
+  );
+  return [...residents, ...others]
+    .map(({ name, isActive }) => {
+      if (isExecutorPaused(core, name)) return `; ${name} is paused, and has not registered its tasks yet`;
+      return `; ${name} ${isActive ? 'is loading' : 'has not loaded yet'}`;
+    })
     .join('');
 }
 

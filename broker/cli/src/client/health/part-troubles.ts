@@ -1,5 +1,6 @@
 /** Derives problems and warnings about a host's components from the status file of `reelhost up`. */
 
+import { type PauseTarget, pausesExecutor } from '@reelhost/daemon/contracts/pause-target';
 import { shellWord } from '@reelhost/protocol/internal';
 import { type ConfigSource, hasChanged } from '../../config/config-source.js';
 import { formatDuration } from '../../terminal/amounts.js';
@@ -91,6 +92,7 @@ export function upWarnings(up: UpStatus, broker: BrokerStatus): Trouble[] {
     };
   });
   for (const { executor } of queuedResidents(up, broker).filter(({ crashed }) => crashed !== true)) {
+    if (broker.stats?.pauses?.some((pause) => pausesExecutor(pause as PauseTarget, executor))) continue;
     const message = `${executor}: not loaded yet; it starts when its resources are free and the host takes work`;
     warnings.push({ code: 'executor_not_connected', message, fix: null });
   }
