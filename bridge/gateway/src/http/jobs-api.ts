@@ -50,14 +50,19 @@ const LIST_PARAMETERS = [
 ];
 
 /** `GET /jobs`. With `senderId` it lists only the jobs of that sender. */
-export async function listJobs(parts: JobsParts, query: URLSearchParams, senderId?: string): Promise<HttpAnswer> {
+export async function listJobs(
+  parts: JobsParts,
+  query: URLSearchParams,
+  senderId?: string,
+  filter: JobFilter = filterOf(query),
+): Promise<HttpAnswer> {
   const limit = Number(query.get('limit') ?? DEFAULT_PAGE_SIZE);
   if (!Number.isInteger(limit) || limit < 1 || limit > MAX_PAGE_SIZE) {
     throw bad(`limit must be an integer from 1 to ${MAX_PAGE_SIZE}`);
   }
   const before = Number(query.get('cursor') || Number.MAX_SAFE_INTEGER);
   if (!Number.isSafeInteger(before) || before < 1) throw bad('cursor must be the "next" of an earlier page');
-  const { jobs, next } = await parts.store.history.page({ ...filterOf(query), senderId }, before, limit);
+  const { jobs, next } = await parts.store.history.page({ ...filter, senderId }, before, limit);
   const continued = await parts.store.history.withLaterAttempt(jobs.filter(wasCutShort).map(({ id }) => id));
   const reasons = new Map<string, Waiting | null>();
   const summaries: JobSummary[] = [];
@@ -85,11 +90,9 @@ export function filterOf(query: URLSearchParams): JobFilter {
   const runnerKey = text('runner');
   if (runnerKey !== undefined && runnerIdOf(runnerKey) === runnerKey)
     throw bad('runner must be device:ID or pool:NAME');
-  const words = query.getAll('state').join(',').split(',').filter(Boolean);
-  const states = words.flatMap(statesOf);
+  const states = query.getAll('state').join(',').split(',').filter(Boolean).flatMap(statesOf);
   return {
     states: states.length === 0 ? JOB_STATES : [...new Set(states)],
-    withoutHandedBack: words.includes('failed') && !words.includes('finished') && !words.includes('Failed'),
     name: text('name'),
     executionId: text('executionId'),
     runnerKey,

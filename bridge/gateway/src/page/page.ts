@@ -10,7 +10,7 @@ import { gzipSync } from 'node:zlib';
 import type { AddressOf } from '../http/client-address.js';
 import { type HttpAnswer, HttpError, json, readRequest, writeAnswer } from '../http/http-answer.js';
 import { type ApiParts, internalRoute, questionOf } from '../http/internal-api.js';
-import { filterOf } from '../http/jobs-api.js';
+import { filterOf, listJobs } from '../http/jobs-api.js';
 import type { Mount } from '../options.js';
 import { sendUpdates } from './live-updates.js';
 import { Login, requireOwnSite, SHORTEST_TOKEN } from './login.js';
@@ -36,7 +36,7 @@ const HEADERS = {
 /** The changes that the dashboard may make, as methods and paths of the internal API. */
 const ALLOWED =
   /^(?:DELETE \/jobs\/[^/]+|(?:PUT|DELETE) \/runners\/[^/]+\/(?:pause|quarantine)|DELETE \/devices\/[^/]+)$/;
-const READABLE = /^\/page\/api\/jobs(?:\/[^/]+)?$/;
+const READABLE = /^\/page\/api\/jobs\/[^/]+$/;
 const API = '/page/api';
 const MOST_VIEWERS = 100;
 const LOGIN_BYTES = 4_096;
@@ -114,11 +114,14 @@ export function pageOf(parts: PageParts, token: string): Mount {
     }
     request.resume();
     if (Object.hasOwn(TYPES, path)) return file(path, response);
-    if (!['/page/events', '/page/session', `${API}/total`].includes(path)) throw notFound();
+    if (!['/page/events', '/page/session', `${API}/jobs`, `${API}/total`].includes(path)) throw notFound();
     await requireSession(request);
-    if (path === '/page/session') writeAnswer(response, json(200, {}));
-    else if (path === '/page/events') watch(request, response, new URLSearchParams(query));
-    else writeAnswer(response, json(200, await parts.store.history.total(filterOf(new URLSearchParams(query)))));
+    const search = new URLSearchParams(query);
+    if (path === '/page/session') return writeAnswer(response, json(200, {}));
+    if (path === '/page/events') return watch(request, response, search);
+    const filter = { ...filterOf(search), withoutHandedBack: search.get('state') === 'failed' };
+    if (path === `${API}/jobs`) writeAnswer(response, await listJobs(parts, search, undefined, filter));
+    else writeAnswer(response, json(200, await parts.store.history.total(filter)));
   };
 }
 

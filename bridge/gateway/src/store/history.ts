@@ -57,7 +57,7 @@ const COLUMNS = `seq, id, ${LISTED_NAME} AS name, name AS name_for_runners, stat
 const INDEXED = [
   ['executionId', 'execution_id'],
   ['senderId', 'sender_id'],
-  ['name', LISTED_NAME],
+  ['name', 'name'],
   ['runnerKey', 'runner_key'],
 ] as const;
 /** Rows that one page examines for a filter without an index. */
@@ -143,12 +143,13 @@ function stretchOf(condition: string, at: number): string {
 function planOf(filter: JobFilter): { conditions: string[]; key: string | undefined; isComplete: boolean } {
   const { states } = filter;
   const [field, column] = INDEXED.find(([name]) => filter[name] !== undefined) ?? [];
-  const keyed = column === undefined ? '' : ` AND ${column} = :key`;
+  const keyed = [column === undefined ? '' : ` AND ${column} = :key`];
+  if (field === 'name') keyed.push(` AND title = :key AND coalesce(name, '') <> :key`);
   // Skip the queued jobs when filtering by runner, because they have none.
   const possible = JOB_STATES.filter((state) => state !== 'Queued' || filter.runnerKey === undefined);
   const conditions = possible
     .filter((state) => states.includes(state))
-    .map((state) => {
+    .flatMap((state) => {
       // Add the condition of the state's partial index, because SQLite uses that index only if the query repeats it.
       const index = isTerminal(state)
         ? 'finished_at IS NOT NULL AND '
@@ -156,14 +157,15 @@ function planOf(filter: JobFilter): { conditions: string[]; key: string | undefi
           ? ''
           : `state IN ${HELD} AND `;
       const failed = state === 'Failed' && filter.withoutHandedBack === true ? ` AND ${NOT_HANDED_BACK}` : '';
-      return `${index}state = '${state}'${keyed}${failed}`;
+      return keyed.map((key) => `${index}state = '${state}'${key}${failed}`);
     });
   const isComplete = filter.find === undefined && EXACT.every((name) => name === field || filter[name] === undefined);
   return { conditions, key: field === undefined ? undefined : filter[field], isComplete };
 }
 
 function matches(job: ListedJob, filter: JobFilter): boolean {
-  if (EXACT.some((name) => filter[name] !== undefined && filter[name] !== job[name])) return false;
+  const named = filter.name === job.nameForRunners ? { ...job, name: job.nameForRunners } : job;
+  if (EXACT.some((name) => filter[name] !== undefined && filter[name] !== named[name])) return false;
   if (filter.find === undefined) return true;
   const { code, message } = JSON.parse(job.failure ?? '{}') as { code?: string; message?: string };
   const texts = [

@@ -109,12 +109,9 @@ const MIGRATIONS: readonly ((dialect: Dialect) => readonly string[])[] = [
   () => [
     'ALTER TABLE runner_jobs ADD COLUMN cancel_by TEXT',
     'ALTER TABLE runner_jobs ADD COLUMN title TEXT',
-    'DROP INDEX history_by_name',
-    'DROP INDEX history_waiting_by_name',
-    `CREATE INDEX history_by_name ON runner_jobs ((coalesce(title, name)), state, (-seq))
-       WHERE finished_at IS NOT NULL AND coalesce(title, name) IS NOT NULL`,
-    `CREATE INDEX history_waiting_by_name ON runner_jobs ((coalesce(title, name)), (-seq))
-       WHERE state = 'Queued' AND coalesce(title, name) IS NOT NULL`,
+    `CREATE INDEX history_by_title ON runner_jobs (title, state, (-seq))
+       WHERE finished_at IS NOT NULL AND title IS NOT NULL`,
+    `CREATE INDEX history_waiting_by_title ON runner_jobs (title, (-seq)) WHERE state = 'Queued' AND title IS NOT NULL`,
   ],
 ];
 
