@@ -32,9 +32,9 @@ export async function change(method: 'POST' | 'PUT' | 'DELETE', path: string, bo
   await call(path, { method, ...(body === undefined ? {} : { body: JSON.stringify(body) }) });
 }
 
-/** Reads from the API. @throws {Refused} */
-export async function read<T>(path: string): Promise<T> {
-  return (await (await call(`api/${path}`)).json()) as T;
+/** Calls the API, and returns its reply. @throws {Refused} */
+export async function read<T>(path: string, method: 'GET' | 'DELETE' = 'GET'): Promise<T> {
+  return (await (await call(`api/${path}`, { method })).json()) as T;
 }
 
 /** Checks the login. Returns the error, or undefined if the login holds. */

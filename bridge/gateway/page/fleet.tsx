@@ -3,6 +3,7 @@ import { type JSX, render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { IsDown } from './action.ts';
 import { checkLogin, follow, type Seen } from './calls.ts';
+import { WithCancel } from './cancel.tsx';
 import './fleet.css';
 import { WithJobDetails } from './job-details.tsx';
 import { Jobs } from './jobs.tsx';
@@ -75,11 +76,13 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
         <main class={isDown ? 'old' : ''}>
           <ListView.Provider value={{ isFiltered, long, setLong }}>
             <WithJobDetails>
-              <InWork part={work} now={at} />
-              <Queue part={queue} now={at} />
-              <Machines part={machines} revoked={revoked} now={at} />
-              <Failures part={failures} now={at} />
-              <Jobs find={find.trim()} now={at} />
+              <WithCancel>
+                <InWork part={work} now={at} />
+                <Queue part={queue} now={at} />
+                <Machines part={machines} revoked={revoked} now={at} />
+                <Failures part={failures} now={at} />
+                <Jobs find={find.trim()} now={at} />
+              </WithCancel>
             </WithJobDetails>
           </ListView.Provider>
         </main>

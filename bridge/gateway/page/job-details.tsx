@@ -1,18 +1,19 @@
-/** Renders a job's name in a row, the dialog that the name opens, and the job's cancel button. */
+/** Renders a job's name in a row, and the dialog that the name opens. */
 import { type ComponentChildren, createContext, Fragment, type JSX } from 'preact';
 import { useContext, useEffect, useRef, useState } from 'preact/hooks';
 import type { FailureDetail, JobSummary } from '../src/core/history.ts';
-import { Act } from './act.tsx';
 import { read } from './calls.ts';
 import { membershipOf } from './groups.ts';
 import { usePolled } from './polling.ts';
 import { reasonOf, sequelOf, stateOf } from './words.ts';
 
-type Named = Pick<JobSummary, 'id' | 'name' | 'sender' | 'jobType' | 'executionId'> & { readonly task?: string | null };
+export type Named = Pick<JobSummary, 'id' | 'name' | 'sender' | 'jobType' | 'executionId'> & {
+  readonly task?: string | null;
+};
 type Detailed = JobSummary & { readonly requires: object; readonly failures: readonly FailureDetail[] };
 
 const OpenJob = createContext<(job: Named) => void>(() => undefined);
-const titleOf = ({ name, executionId }: Named): string => name ?? executionId;
+export const titleOf = ({ name, executionId }: Named): string => name ?? executionId;
 
 /** Provides the job details dialog. It is rendered outside the lists, so that it stays open when its row disappears. */
 export function WithJobDetails({ children }: { children: ComponentChildren }): JSX.Element {
@@ -38,19 +39,6 @@ export function JobName({ job }: { job: Named }): JSX.Element {
         {job.sender !== undefined && ` from ${job.sender}`}
       </small>
     </div>
-  );
-}
-
-export function CancelJob({ job, disabled }: { job: Named; disabled: boolean }): JSX.Element {
-  const chunk = membershipOf(job) ? ' If it is a chunk, its whole encode stops, but keeps its finished chunks.' : '';
-  return (
-    <Act
-      call={['DELETE', `api/jobs/${encodeURIComponent(job.id)}?by=operator`]}
-      name="Cancel"
-      about={titleOf(job)}
-      question={`The job ends, and its unpublished output is removed.${chunk}`}
-      disabled={disabled}
-    />
   );
 }
 

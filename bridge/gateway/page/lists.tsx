@@ -2,8 +2,9 @@
 import { Fragment, type JSX } from 'preact';
 import type { Failure, Machine, Part, Revoked, TaskQueueRow, Work } from '../src/core/fleet.ts';
 import { Act } from './act.tsx';
+import { CancelJob } from './cancel.tsx';
 import { grouped } from './groups.ts';
-import { CancelJob, JobName } from './job-details.tsx';
+import { JobName } from './job-details.tsx';
 import { Cell, List } from './table.tsx';
 import { advice, age, count, doing, pace, STATES, sequelOf, timeLeft } from './words.ts';
 

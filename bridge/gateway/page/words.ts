@@ -63,13 +63,22 @@ export function stateOf({ state, cancel, finishedAt, error }: JobSummary): strin
 
 const GONE_ON = 'The job has gone on elsewhere, in a later attempt.';
 
+const CANCEL_CAUSES: Readonly<Record<string, string>> = {
+  cancelled: '',
+  abandoned: 'abandoned by its engine client',
+  execution_ended: 'its execution was ended',
+  session_timeout: 'it reached its time limit',
+  idle_timeout: 'it was idle for too long',
+  sender_revoked: 'its sender was revoked',
+};
+
 /** Why a job failed, waits or was cancelled. */
 export function reasonOf({ error, waiting, cancel }: JobSummary): string {
   if (error?.code === 'handed_back') return `${error.message}. Nothing failed.`;
   if (error !== null) return `${error.op ?? ''} ${error.code}: ${error.message}`.trim();
   if (cancel?.by !== undefined) return cancel.by === 'timeout' ? 'for a timeout' : `by the ${cancel.by}`;
-  if (cancel?.why === 'abandoned') return 'abandoned by its engine client';
-  return waiting?.message ?? (cancel?.why === 'cancelled' ? '' : (cancel?.why ?? ''));
+  const why = cancel?.why ?? '';
+  return waiting?.message ?? CANCEL_CAUSES[why] ?? why;
 }
 
 export function sequelOf({ hasLaterAttempt }: { readonly hasLaterAttempt: boolean }): string {
