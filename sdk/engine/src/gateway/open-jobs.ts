@@ -2,17 +2,18 @@
  * Tracks the gateway jobs whose end the work has not seen, so that it misses no cancel by the gateway's operator. Before
  * the work orders another job, it reads the jobs that it has left behind, and ends those that still exist.
  *
- * With a file, the list outlives the process. The file is not flushed, and a failure to use it never fails the work.
+ * With a file, the list outlives the process. The file is flushed, and a failure to use it never fails the work.
  */
-import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import type { GatewayApi, Json, RetryOptions } from './gateway-api.js';
 import { cancelJob, type Failure, failJob, isCancelledByCaller, isOver, operatorCancel } from './job.js';
 
 /** The file's content. */
 export interface StoredOpenJobs {
-  /** Changes when the local job's owner retries it, which overrides an earlier cancel. Absent if it was unknown. */
+  /** Changes when the local job's owner retries it, which overrides an earlier cancel. */
   readonly round?: number | undefined;
   /** `isEnding`: the work has asked the gateway to end this job. */
   readonly jobs: readonly { readonly id: string; readonly isEnding: boolean }[];
@@ -30,7 +31,7 @@ export class OpenJobs {
     if (file === undefined) return;
     try {
       const stored = JSON.parse(readFileSync(file, 'utf8')) as StoredOpenJobs;
-      if (stored.round !== undefined && round !== undefined && stored.round !== round) return;
+      if (stored.round !== round) return;
       for (const { id, isEnding } of stored.jobs) {
         this.#isEnding.set(id, isEnding);
         this.#left.add(id);
@@ -94,8 +95,8 @@ export class OpenJobs {
     const jobs = [...this.#isEnding].map(([id, isEnding]) => ({ id, isEnding }));
     try {
       if (jobs.length === 0) return rmSync(this.file, { force: true });
-      mkdirSync(dirname(this.file), { recursive: true, mode: 0o700 });
-      writeWhole(this.file, JSON.stringify({ round: this.round, jobs } satisfies StoredOpenJobs), { flush: false });
+      makePrivateFolder(dirname(this.file));
+      writeWhole(this.file, JSON.stringify({ round: this.round, jobs } satisfies StoredOpenJobs));
     } catch {
       // Remove the outdated list, or the next process could take a cancel of ours for the operator's.
       try {

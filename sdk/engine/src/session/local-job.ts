@@ -1,5 +1,6 @@
 /** Passes what the engine client needs to know of the local job for which it works. */
 import { join } from 'node:path';
+import { sleep } from '../gateway/gateway-api.js';
 import { OpenJobs } from '../gateway/open-jobs.js';
 import { hashOf } from '../restart/hash.js';
 
@@ -21,18 +22,32 @@ export interface LocalJobView {
   readonly step_path?: readonly string[] | undefined;
 }
 
+/** The codes of a broker's client that mean that the broker has not answered. */
+const NO_ANSWER = ['not_running', 'unavailable', 'connect_timeout', 'request_timeout', 'unknown_outcome'];
+const RETRY_MS = 250;
+
 /**
- * @param read asks the broker about a job. The work goes on if it fails, because the broker may have stopped just after
- *   it started this job.
+ * Waits for the broker if it has stopped just after it started this job. Without its answer, the work would use the
+ * wrong list of gateway jobs, or not know whether the owner has retried the job since that list was written.
+ * @param read asks the broker about a job
  * @param folderOf returns the folder for the list of gateway jobs. It gets the id of the job, or for a step that of its
  *   top-level ancestor.
  */
 export async function localJob(
-  id: string,
+  { jobId: id, signal }: { readonly jobId: string; readonly signal: AbortSignal },
   read: (id: string) => Promise<LocalJobView>,
   folderOf: (rootId: string) => string | undefined,
 ): Promise<{ [LOCAL_JOB]: LocalJob }> {
-  const viewOf = (jobId: string): Promise<LocalJobView> => read(jobId).catch(() => ({}));
+  const viewOf = async (jobId: string): Promise<LocalJobView> => {
+    for (;;) {
+      try {
+        return await read(jobId);
+      } catch (error) {
+        if (!NO_ANSWER.includes((error as { code?: string }).code ?? '')) return {};
+      }
+      await sleep(RETRY_MS, signal).catch(() => signal.throwIfAborted());
+    }
+  };
   const view = await viewOf(id);
   const { root, step_path: path } = view;
   // Name a step's list after its place in the script, because the step gets a new id when its host restarts.
@@ -40,7 +55,8 @@ export async function localJob(
   const folder = folderOf(root ?? id);
   // `reelhost retry` raises `max_attempts`, and an automatic retry does not.
   const { max_attempts: round } = root === undefined ? view : await viewOf(root);
-  const openJobs = new OpenJobs(folder && join(folder, `gateway-jobs-${key}`), round);
+  const openJobs =
+    round === undefined ? new OpenJobs() : new OpenJobs(folder && join(folder, `gateway-jobs-${key}`), round);
   return { [LOCAL_JOB]: { title: view.named === true ? view.name : undefined, openJobs } };
 }
 

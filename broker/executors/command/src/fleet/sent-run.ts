@@ -96,7 +96,7 @@ async function sendAndDeliver(
     await delivery?.prepare();
     const stateDir = stateDirOf(job.terms);
     const folderOf = (id: string): string | undefined => stateDir && jobFolder(outputDirOf(stateDir), id);
-    const local = await localJob(job.jobId, (id) => viewOf(task.socket, id), folderOf);
+    const local = await localJob(job, (id) => viewOf(task.socket, id), folderOf);
     const sent = await task.sender.send(remoteRunOf({ task, files, request, delivery, output, local }), job);
     const reply = out === undefined ? sent : withRealName(sent, outNameOf(out));
     output.write(reply);

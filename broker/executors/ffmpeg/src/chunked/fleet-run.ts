@@ -81,7 +81,7 @@ export async function runOnFleet(fleet: FleetJob): Promise<PresetEnd> {
       requireOutFolder(coordinator.job.order);
     };
     const local = await localJob(
-      coordinator.job.context.jobId,
+      coordinator.job.context,
       (id) => coordinator.steps.viewOf(id),
       () => workplace.folder,
     );

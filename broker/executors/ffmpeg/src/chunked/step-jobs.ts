@@ -173,7 +173,10 @@ export class StepJobs {
       runtimeId: `chunks-${context.jobId}`,
       onEvent: () => undefined,
     };
-    this.#client ??= BrokerClient.connect({ ...options, connectTimeoutMs: 60_000 });
+    this.#client ??= BrokerClient.connect({ ...options, connectTimeoutMs: 60_000 }).catch((error: unknown) => {
+      this.#client = undefined;
+      throw error;
+    });
     return this.#client;
   }
 
