@@ -22,6 +22,8 @@ const MIN_AGE_MS = 1_000;
 const SETTLE_MS = 50;
 /** If the largest process has this share of a job's memory, the pages that its processes share do not matter. */
 const DOMINANT_SHARE = 0.97;
+/** A job that keeps this share of its memory during an exact measurement counts as unchanged. */
+const STEADY_SHARE = 0.97;
 /** The pause after an exact measurement of a job, as a multiple of the CPU time that it took. */
 const EXACT_PAUSE = 20;
 
@@ -69,14 +71,18 @@ export class PeakMemory {
     const total = sizes.reduce((sum, size) => sum + size, 0);
     if (total <= this.#bytes) return;
     const largest = sizes.reduce((most, size) => Math.max(most, size), 0);
-    const bytes = largest >= total * DOMINANT_SHARE ? total : Math.max(largest, await this.#exactBytes(pids));
+    const bytes = largest >= total * DOMINANT_SHARE ? total : Math.max(largest, await this.#exactBytes(pids, total));
     if (bytes <= this.#bytes) return;
     this.#bytes = bytes;
     writePeakMemory(outputDirOf(this.stateDir), this.jobId, { since: this.#since, bytes });
   }
 
-  /** Counts a page that forked workers share only once. That is slow for a large job, so it returns 0 if it is not due. */
-  async #exactBytes(pids: readonly number[]): Promise<number> {
+  /**
+   * Counts a page that forked workers share only once. That is slow for a large job, so it returns 0 if it is not due.
+   * It also returns 0 if the plain sum has fallen from `total` meanwhile, because a worker that exits leaves its share
+   * of each page to the processes that are measured after it.
+   */
+  async #exactBytes(pids: readonly number[], total: number): Promise<number> {
     if (performance.now() < this.#exactAgainAt) return 0;
     let [bytes, cpuMs] = [0, 0];
     for (const pid of pids) {
@@ -88,7 +94,7 @@ export class PeakMemory {
       await new Promise(setImmediate);
     }
     this.#exactAgainAt = performance.now() + cpuMs * EXACT_PAUSE;
-    return bytes;
+    return processMemoryBytes(pids) < total * STEADY_SHARE ? 0 : bytes;
   }
 }
 
