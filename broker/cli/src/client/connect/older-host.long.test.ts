@@ -134,16 +134,14 @@ test('a new feature needs both the broker and `up` of this release', async ({ ow
   const refusal = `the running host is version 0.15.0, and --new needs ${version}; restart the host`;
   expect(() => requireCurrentRelease(previous, '--new')).toThrow(refusal);
   expect(() => requireCurrentRelease(current, '--new')).not.toThrow();
-  for (const words of [
-    ['pause', 'note'],
-    ['pause', '--queue', 'cnn'],
-    ['resume', 'note'],
-    ['edit', '--failed'],
-  ])
-    expect(await host.run(...words)).toMatchObject({ code: 4, err: expect.stringContaining(`needs ${version}`) });
-  expect(await owner.status()).toMatchObject({ work: { isOpen: true }, pauses: [] });
+  const refused = { code: 4, err: expect.stringContaining(`needs ${version}`) };
+  expect(await host.run('edit', '--failed')).toMatchObject(refused);
+  // A named pause asks only `up` if the broker takes more than a second to answer.
+  await eventually(async () => expect(await host.run('resume', 'note')).toMatchObject(refused));
   await withoutStatusFields(owner, 'version');
   expect(() => requireCurrentRelease(current, '--new')).toThrow(refusal);
+  for (const words of [['note'], ['--queue', 'cnn']]) expect(await owner.run('pause', ...words)).toMatchObject(refused);
+  expect(await owner.status()).toMatchObject({ work: { isOpen: true }, pauses: [] });
 });
 
 test("follow asks for a restart if only the previous release's file has a job's whole log", async ({ owner }) => {
