@@ -124,8 +124,9 @@ describe('reelhost edit', { timeout: 300_000 }, () => {
     expect([await outputOf(running), await outputOf(waiting)]).toEqual(['old\n', 'new\n']);
     for (const id of [over, running, cancelled]) expect(await commandOf(id)).toMatch(/old'?$/);
 
-    expect((await edit(replace('old', 'new'), cancelled)).code).toBe(0);
-    expect(await outputOf(cancelled)).toBe('new\n');
+    const warning = expect.stringContaining('{uses.gpu} stays text');
+    expect(await edit(replace('old', '{uses.gpu}'), cancelled)).toMatchObject({ code: 0, err: warning });
+    expect(await outputOf(cancelled)).toBe('{uses.gpu}\n');
   });
 
   it('keeps the command that ran if the retry is refused, and refuses a step', async () => {

@@ -23,7 +23,7 @@ import { queuedCommand } from '../client/jobs/queued-command.js';
 import { stepRefusal } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { DEFAULT_PATH } from '../submit/command-job.js';
+import { DEFAULT_PATH, placeholderWarnings } from '../submit/command-job.js';
 import { ownsHost } from '../submit/order-writer.js';
 import { withTaskHost } from '../submit/task-host.js';
 import { count } from '../terminal/amounts.js';
@@ -62,6 +62,7 @@ export async function edit(ids: readonly string[], options: EditOptions): Promis
   try {
     await runEditor(editor, file);
     const edits = readChanges(readFileSync(file), jobs, (change) => missingProgram(stateDir, change));
+    for (const warning of new Set(edits.flatMap(({ argv }) => placeholderWarnings(argv)))) printNotice(warning);
     await storeEdits(edits, options);
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;

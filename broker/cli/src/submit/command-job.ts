@@ -62,8 +62,7 @@ export function commandOf(
   if (problem !== null && !mayBeAbsent) throw new CommandError(ExitCode.usage, `${problem}${adviceFor(program)}`);
   if (problem !== null && flags.after !== undefined) warn(`warning: for now, ${problem}`);
   refuseDescriptors([...argv, ...Object.values(env.templates)]);
-  for (const name of jobPlaceholdersOf(argv))
-    warn(`warning: {${name}} stays text in a command; for its value, read a variable: --env 'NAME={${name}}'`);
+  for (const warning of placeholderWarnings(argv)) warn(warning);
   const outputs = outputsOf(flags, cwd);
   const inherited = { cwd, umask: process.umask(), oomScore: ownOomScore() };
   return {
@@ -74,6 +73,13 @@ export function commandOf(
     mergeOutput: flags.mergeOutput,
     retries: flags.retries,
   };
+}
+
+/** Returns a warning for each `{uses.…}` and `{after.…}` in a command, where nothing replaces them. */
+export function placeholderWarnings(argv: readonly string[]): string[] {
+  return jobPlaceholdersOf(argv).map(
+    (name) => `warning: {${name}} stays text in a command; for its value, read a variable: --env 'NAME={${name}}'`,
+  );
 }
 
 /**
