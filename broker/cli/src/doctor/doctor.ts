@@ -21,7 +21,7 @@ import { type HostStatus, readHostStatus } from '../status/host-status.js';
 import { sourceCacheWarnings } from '../status/source-cache.js';
 import { count } from '../terminal/amounts.js';
 import { colorsFor, folded, print, printJson } from '../terminal/terminal.js';
-import { ownArgs } from '../up/plan/executor-plan.js';
+import { executorBlocks, ownArgs } from '../up/plan/executor-plan.js';
 import { checkParts } from '../up/plan/part-check.js';
 import { type PartPlan, planParts } from '../up/plan/plan.js';
 import { version } from '../version.js';
@@ -85,7 +85,7 @@ export async function doctor(
     ...(await checkLogout(host, service)),
     ...checkHost(host),
     ...checkHostSandbox(host, executors),
-    ...checkWork(config, host),
+    ...checkWork(config),
   ];
   const bad = results.filter(({ state }) => state === 'fail' || (options.strict === true && state === 'warn'));
   const start = serviceStart({ ...options, stateDir: actual.stateDir });
@@ -186,9 +186,13 @@ function nextStep(
 
 /** Returns the variables and arguments that `up` gives a built-in executor, or undefined if it is not configured. */
 function executorOf(config: UpConfig | undefined, name: string): Pick<PartPlan, 'env' | 'args'> | undefined {
-  const block = config?.executor.find((each) => each.name === name && each.command === undefined);
+  const block = config && executorBlocks(config).find((each) => each.name === name && each.command === undefined);
   if (config === undefined || block === undefined) return undefined;
-  const parts = planParts({ ...config, executor: [block] }, config.log_level, process.env);
+  const parts = planParts(
+    { ...config, executor: config.executor.filter((each) => each === block) },
+    config.log_level,
+    process.env,
+  );
   const part = parts.find(({ kind }) => kind === 'executor');
   return part && { env: part.env, args: ownArgs(block, config) };
 }

@@ -6,23 +6,14 @@ import { BrokerHome, requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { eventually, type Owner, python, test } from '../../tests/owner.js';
 import { readUpStatus } from '../client/state-dir/status-file.js';
-import { checkConfig } from '../config/config.js';
-import { checkWork } from '../doctor/work-checks.js';
 
 const STT = fileURLToPath(new URL('../../tests/stt.py', import.meta.url));
 const WATCH = '[[watch]]\nfolder = "~/bin"\nout = "~/done"\npreset = "web-1080p"\n';
 const BRIDGE = '[bridge]\ngateway = "wss://gateway.invalid"\npool_credential_file = "credential"\n';
-const FFMPEG = '[[executor]]\nname = "ffmpeg"\n';
 
 const task = (name: string, ...command: string[]) =>
   `[[task]]\nname = "${name}"\ncommand = ${JSON.stringify(command)}\n`;
 const warningCodes = async (owner: Owner) => (await owner.status()).warnings.map(({ code }) => code);
-
-/** What `doctor` says about the tasks and watches of this configuration, without its slow probes. */
-async function workChecks(owner: Owner, text: string) {
-  const places = { ...owner.places, mode: 'user', config: join(owner.dir, 'config.toml') };
-  return checkWork(checkConfig(text.replaceAll('~', owner.dir), places), await owner.status());
-}
 
 describe.concurrent('a warning names', () => {
   test.runIf(requires('python'))('an edited script or configuration, until it is applied', async ({ owner }) => {
@@ -78,8 +69,6 @@ describe.concurrent('a warning names', () => {
     const warning = expect.stringMatching(/on demand, so it ignores \[\[watch\]\] and \[bridge\].*: reelhost up/s);
     await eventually(async () => expect(await owner.run('status')).toMatchObject({ code: 0, out: warning }));
     expect(await owner.run('reload')).toMatchObject({ code: 0, err: warning });
-    // This host's own ffmpeg executor will not be there for the watch.
-    expect(await workChecks(owner, WATCH)).toMatchObject([{ code: 'watch_executor' }]);
 
     owner.configure(task('say', 'echo', 'new'));
     expect((await owner.run('submit', 'say', '--wait')).err).not.toContain('has changed');
@@ -107,7 +96,7 @@ describe.concurrent('a warning names', () => {
     await eventually(async () => expect(await owner.status()).toMatchObject({ state: 'healthy', warnings: [] }));
   });
 
-  test("a file in a shell's script, and a watch without ffmpeg", async ({ owner }) => {
+  test("a file in a shell's script", async ({ owner }) => {
     const safe = task('safe', 'sh', '-c', 'wc "$1"', 'sh', '{file}');
     owner.configure(task('risky', 'sh', '-c', 'wc {file}') + safe + WATCH);
     const message = "task risky has {file} inside the script of sh -c, so the shell reads a file's name as code";
@@ -118,20 +107,11 @@ describe.concurrent('a warning names', () => {
     expect(checked.err).not.toContain('task safe has');
     const { checks } = JSON.parse((await owner.run('doctor', '--json')).out);
     expect(checks.filter(({ code }) => code === 'task' || code.startsWith('watch'))).toMatchObject([
-      {
-        state: 'warn',
-        message: expect.stringContaining('no ffmpeg executor'),
-        fix: expect.stringContaining('[[executor]]'),
-      },
       { state: 'warn', message, fix },
     ]);
-    expect(await workChecks(owner, WATCH + FFMPEG)).toEqual([]);
-    expect(await workChecks(owner, `${safe}[[watch]]\nfolder = "~/bin"\ntask = "safe"`)).toEqual([]);
 
     await owner.up();
     expect((await owner.ok('logs')).match(/task \w+ has \{file\}/g)).toEqual(['task risky has {file}']);
     expect(await warningCodes(owner)).not.toContain('config_ignored');
-    await owner.start('executor', 'ffmpeg', '--socket', owner.places.socket).says('executor.ready');
-    await eventually(async () => expect(await workChecks(owner, WATCH)).toEqual([]));
   });
 });

@@ -18,6 +18,7 @@ import { defaultKeyFile } from '../host/device-command.js';
 import { createDeviceKey, type DevicePublicKey, readDeviceKey } from '../host/device-key.js';
 import { type ColorFlag, print, printJson, printNotice } from '../terminal/terminal.js';
 import { hasFfmpeg, offersOf } from '../up/plan/executor-plan.js';
+import { watchEncoderOf } from '../up/plan/watch-encoder.js';
 import { type GatewayEntry, readConfigToJoin, refuseUsedConfig, writeConfig } from './config-file.js';
 import { ask, canAsk } from './question.js';
 
@@ -125,7 +126,8 @@ export async function printReadiness(
   const withheld = kept === undefined ? [] : withheldOffersOf(kept);
   printSetupWarnings(withheld.map(withheldOfferWarning));
   if (!runsFfmpeg && offered.length + withheld.length === 0) {
-    printNotice(`warning: ${paths.config} has no ffmpeg executor, so this host will take no ffmpeg jobs.`);
+    const whose = watchEncoderOf(kept) === undefined ? '' : ' from a gateway';
+    printNotice(`warning: ${paths.config} has no ffmpeg executor, so this host will take no ffmpeg jobs${whose}.`);
     printNotice('To take them, append these lines to it, and run "reelhost reload" if the host is running:');
     for (const line of LOCAL_HOST_CONFIG.trimEnd().split('\n')) printNotice(`  ${line}`);
   }

@@ -5,6 +5,7 @@
 
 import { type ExecutorFault, MIN_SANDBOX_VARIABLE } from '@reelhost/daemon/contracts/executor-fault';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run';
+import { ONLY_LOCAL_VARIABLE } from '@reelhost/daemon/contracts/local-run-task';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import type { JsonObject } from '@reelhost/sdk';
 import { list } from '@reelhost/session-ops/ops/file-ops';
@@ -47,7 +48,8 @@ export const FFMPEG_EXECUTOR: SessionExecutor<MediaOwnServices, typeof OPTIONS> 
  * Runs the executor until a signal ends it. `--help` lists the options; the exit codes are those of `serveSessions`.
  */
 export function run(argv: string[]): Promise<number> {
-  return serveSessions(FFMPEG_EXECUTOR, argv);
+  const tasks = process.env[ONLY_LOCAL_VARIABLE] === '1' ? [] : FFMPEG_EXECUTOR.tasks;
+  return serveSessions({ ...FFMPEG_EXECUTOR, tasks }, argv);
 }
 
 async function open(host: ExecutorHost<typeof OPTIONS>): Promise<Opened<MediaOwnServices>> {

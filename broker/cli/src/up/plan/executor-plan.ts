@@ -8,6 +8,7 @@ import { COMMAND_TASKS, hasOrdersFolder } from '@reelhost/daemon/contracts/comma
 import { placeholdersOf } from '@reelhost/daemon/contracts/command-task';
 import { RETRY_FAULTS_VARIABLE } from '@reelhost/daemon/contracts/fault-retry';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run';
+import { ONLY_LOCAL_VARIABLE } from '@reelhost/daemon/contracts/local-run-task';
 import { socketBeside } from '@reelhost/daemon/contracts/login-socket';
 import { FLEET_FLAGS, type Offer, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/contracts/offers';
 import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/contracts/task-sandbox';
@@ -27,6 +28,7 @@ import { sandboxOf } from '../../config/task-sandbox.js';
 import { Executor, type ExecutorConfig, type ProcessConfig, Task, type TaskConfig } from '../../config/work-tables.js';
 import { MEASURED_VARIABLE } from '../os/executor-memory.js';
 import { absoluteFlags, absoluteVariables } from './absolute-paths.js';
+import { watchEncoderOf } from './watch-encoder.js';
 
 /**
  * The time between the end of the grace period and the kill. An SDK needs up to 4 s to end its jobs and report them.
@@ -134,7 +136,7 @@ export function offersOf(config: UpConfig): Offer[] {
 
 /**
  * Plans the `offers` component, which serves the tasks offered to the gateway. The ffmpeg executor normally transfers a
- * session's files, so a host without it also gets a `transfers` component for that.
+ * session's files, so a host without its table gets a `transfers` component for that.
  */
 function planOffers(host: Host): PartPlan[] {
   const { config } = host;
@@ -151,6 +153,7 @@ function planOffers(host: Host): PartPlan[] {
   return [{ ...server, rules }, ...(hasFfmpeg(config) ? [] : [plan('transfers', transferFlags(config))])];
 }
 
+/** Whether the built-in ffmpeg executor serves the host's gateway. */
 export function hasFfmpeg({ executor }: UpConfig): boolean {
   return executor.some(({ name, command }) => name === 'ffmpeg' && command === undefined);
 }
@@ -213,10 +216,12 @@ export function planCommands(host: Host): PartPlan[] {
 }
 
 /**
- * Returns the `[[executor]]` blocks, including the one that `[bencher]` implies. If the owner has configured that
- * executor too, the arguments of both are combined.
+ * Returns the `[[executor]]` blocks, including those that a `[[watch]]` and `[bencher]` imply. If the owner has
+ * configured the executor of `[bencher]` too, the arguments of both are combined.
  */
-function executorBlocks({ executor, bencher }: UpConfig): readonly ExecutorConfig[] {
+export function executorBlocks(config: UpConfig): readonly ExecutorConfig[] {
+  const { bencher } = config;
+  const executor = config.executor.concat(watchEncoderOf(config) ?? []);
   if (bencher?.enabled !== true) return executor;
   const { name, args } = bencherExecutor(bencher);
   const isIt = (block: ExecutorConfig): boolean => block.name === name && block.command === undefined;
@@ -270,14 +275,15 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
     ...(block.name === 'benchmark' ? [] : transferFlags(config)),
     ...ownArgs(block, config),
   ];
+  const isOnlyLocal = ONLY_LOCAL_VARIABLE in block.env;
   const env = {
-    REELHOST_SANDBOX: needsSandbox(config) ? 'required' : 'auto',
+    REELHOST_SANDBOX: needsSandbox(config) && !isOnlyLocal ? 'required' : 'auto',
     ...base.env,
     [PARENT_PIPE_VARIABLE]: '1',
     [RETRY_FAULTS_VARIABLE]: '1',
     ...(block.working_dir === undefined && { [LEAVE_FOLDER_VARIABLE]: '1' }),
   };
-  const knownTasks = block.name === 'ffmpeg' ? FFMPEG_TASKS : undefined;
+  const knownTasks = block.name === 'ffmpeg' && !isOnlyLocal ? FFMPEG_TASKS : undefined;
   return {
     ...part,
     file: process.execPath,

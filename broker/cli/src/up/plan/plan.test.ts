@@ -67,7 +67,22 @@ it('an executor is killed 5 s after the grace of its jobs', () => {
 it('two components that would have the same name get different names', () => {
   const watch = '[[watch]]\nfolder = "in"\npreset = "audio"\nout = ';
   const plans = planParts(checkConfig(`${watch}"/a"\n${watch}"/b"`, places), 'info', {});
-  expect(plans.map(({ name }) => name)).toEqual(['broker', 'watch in', 'watch in 2']);
+  expect(plans.map(({ name }) => name)).toEqual(['broker', 'executor ffmpeg', 'watch in', 'watch in 2']);
+});
+
+it('only a watch that encodes on a host without an ffmpeg table gets an executor, which needs no sandbox', () => {
+  const bridge = '[bridge]\ngateway = "wss://g.invalid"\npool_credential_file = "c"\n';
+  const watch = `${bridge}[[watch]]\nfolder = "in"\nout = "/o"\n`;
+  const executors = (keys: string) =>
+    planParts(checkConfig(watch + keys, places), 'info', {})
+      .filter(({ kind }) => kind === 'executor')
+      .map(({ name, env }) => [name, env['REELHOST_UP_ONLY_LOCAL'], env['REELHOST_SANDBOX']].join());
+  const table = 'preset = "audio"\n[[executor]]\nname = "ffmpeg"\n';
+  expect(executors('task = "t"')).toEqual([]);
+  expect(executors(table)).toEqual(['executor ffmpeg,,required']);
+  expect(executors(`${table}command = ["own"]`)).toEqual(['executor ffmpeg,,']);
+  for (const keys of ['preset = "audio"', 'command = ["-i", "{in}", "{out}.mkv"]'])
+    expect(executors(keys)).toEqual(['executor ffmpeg,1,auto']);
 });
 
 it('a watched folder gets its flags, and its own command stays behind them', () => {
