@@ -27,7 +27,7 @@ test.runIf(requires('python'))('each mistake gets its warning, and the host stay
   await eventually(() => expect(readUpStatus(stateDir).scripts).toHaveLength(1));
   const up = readUpStatus(stateDir);
   const { file } = up.source;
-  const checks = async () => checkWork(await readConfig(hostPaths({ config: file })), await owner.status());
+  const checks = async () => checkWork(await readConfig(hostPaths({ config: file })));
   const ignoredOnDemand = () => ignoredTableWarnings({ ...up, config: LOCAL_HOST }, stateDir);
   expect(await owner.run('submit', 'stt', 'name=a')).toMatchObject({ code: 0, err: '' });
   expect(await checks()).toEqual([]);
@@ -40,10 +40,7 @@ test.runIf(requires('python'))('each mistake gets its warning, and the host stay
     code: 0,
     err: expect.stringMatching(/^warning: .*: reelhost reload\nwarning: .*: reelhost restart stt\n$/),
   });
-  expect(await checks()).toMatchObject([
-    { state: 'warn', message: expect.stringContaining('no ffmpeg executor') },
-    { state: 'warn', message: expect.stringContaining('task risky has {file}') },
-  ]);
+  expect(await checks()).toMatchObject([{ state: 'warn', message: expect.stringContaining('task risky has {file}') }]);
   expect(await ignoredOnDemand()).toMatchObject([{ code: 'config_ignored' }]);
   expect(await ignoredTableWarnings(up, stateDir)).toEqual([]);
 });
