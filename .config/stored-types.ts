@@ -23,6 +23,7 @@ import type { Row } from '../bridge/src/upstreams/bencher/core/state.js';
 import type { Assignment, CancelledWork } from '../bridge/src/upstreams/reelbolt/core/state.js';
 import type { Reply, UpChanges, UpRequest } from '../broker/cli/src/client/host/requests.js';
 import type { UpStatus } from '../broker/cli/src/client/state-dir/status-file.js';
+import type { StoredWatchStatus } from '../broker/cli/src/client/state-dir/watch-status.js';
 import type { PairingRecord } from '../broker/cli/src/join/pairing-record.js';
 import type { AnnouncedEnds } from '../broker/cli/src/up/notify/announced-ends.js';
 import type { CountedEnds } from '../broker/cli/src/up/notify/counted-ends.js';
@@ -86,6 +87,7 @@ export interface StoredTypes {
 
   'watch/state': StoredLine;
   'watch/names': Claim;
+  'watch/status': StoredWatchStatus;
   'watch/job-order': KeepOrder;
   'watch/job-report': KeepReport;
 

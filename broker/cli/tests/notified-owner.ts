@@ -25,6 +25,10 @@ class HostTime {
     return this.#skip(this.#clock.pause(ms));
   }
 
+  during(work: Promise<unknown>) {
+    return this.#skip(work);
+  }
+
   untilNotices(count: number) {
     return this.#skip(eventually(() => expect(notices(this.owner).length).toBeGreaterThanOrEqual(count)));
   }

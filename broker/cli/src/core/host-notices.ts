@@ -7,7 +7,7 @@ export const IDLE_AFTER_MS = 30_000;
  * The queue is first polled this long after the latest job's end, so jobs that end in quick succession cause no poll.
  */
 export const FIRST_POLL_MS = 500;
-/** The time until the next poll if the queue could not be read, as just after a start. */
+/** The time until the next poll if the queue could not be read, as just after a start, or a watch has files left. */
 const POLL_AGAIN_MS = 2_000;
 /** How long the host must be unhealthy before a notice is sent, and then healthy before another may be sent. */
 export const HEALTH_LASTS_MS = 60_000;
@@ -41,6 +41,14 @@ export class IdleRule {
     this.#pollAt = now + FIRST_POLL_MS;
   }
 
+  /**
+   * Whether the next poll may announce `idle`. Only such a poll must check the jobs: one that an earlier poll has
+   * overlooked is still there, or its end has restarted the wait.
+   */
+  get isLastPoll(): boolean {
+    return this.#emptySince !== null;
+  }
+
   /** Milliseconds until the next poll, whose result goes to {@link looked}. Null while the tally has no ended job. */
   dueIn(now: number): number | null {
     return totalOf(this.tally) === 0 ? null : Math.max(0, this.#pollAt - now);
@@ -48,7 +56,7 @@ export class IdleRule {
 
   /**
    * Records the result of a poll, and returns the `idle` notice if it is due.
-   * @param isEmpty undefined if the queue could not be read, which does not count as empty
+   * @param isEmpty undefined if the queue could not be read or a watch has files left, which does not count as empty
    */
   looked(isEmpty: boolean | undefined, now: number): Notice | undefined {
     this.#emptySince = isEmpty ? (this.#emptySince ?? now) : null;
@@ -62,8 +70,8 @@ export class IdleRule {
 
 /**
  * Decides when `unhealthy` is due, from the results of `reelhost health`. A component that keeps crashing looks healthy
- * for a few seconds after each restart, so its downtimes are added up. The sum is reset once the host has been healthy
- * for a minute.
+ * for a few seconds after each restart, and so does a watch during each attempt on a full disk, so their downtimes are
+ * added up. The sum is reset once the host has been healthy for a minute.
  */
 export class HealthRule {
   #isAnnounced = false;
@@ -74,7 +82,7 @@ export class HealthRule {
 
   /**
    * Records the result of a health check, and returns whether `unhealthy` is due.
-   * @param hasCrash whether a crashed component is among the problems
+   * @param hasCrash whether a crashed component or a watch that cannot work is among the problems
    */
   looked(isHealthy: boolean, now: number, hasCrash = false): boolean {
     this.#crashedMs += now - (this.#crashSeenAt ?? now);

@@ -9,6 +9,7 @@ import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { type AskedHost, withBroker } from '../client/connect/broker-access.js';
 import { inspect } from '../client/connect/connection.js';
 import { clearFleetOf } from '../client/jobs/cancelled-encode.js';
+import { furtherFilesNotices } from '../client/jobs/further-files.js';
 import {
   hasFailedWithDependency,
   inBatches,
@@ -98,7 +99,8 @@ async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise
   const { states = UNFINISHED } = filter;
   const ends = new Map<string, { readonly state: JobState } & Cancelled>();
   const waits = new CancelWait();
-  const { foreign, dependents } = await withBroker(options, async (client, host) => {
+  const { foreign, dependents, notices } = await withBroker(options, async (client, host) => {
+    const notices = await furtherFilesNotices(client, filter, host);
     const cancelState = async (state: JobState, until: number): Promise<number> => {
       const { jobs, foreign } = await selectJobs(client, { ...filter, states: [state] }, host.runs);
       const earlier = jobs.filter(({ createdAt }) => Date.parse(createdAt) <= until);
@@ -113,7 +115,8 @@ async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise
       let foreign = 0;
       for (const state of states) foreign += await cancelState(state, until);
       // Repeat until nothing changes, because a running job may go back to waiting after the waiting jobs were listed.
-      if (states.length === 1 || ends.size === before) return { foreign, dependents: await finish(client, startedAt) };
+      if (states.length === 1 || ends.size === before)
+        return { foreign, notices, dependents: await finish(client, startedAt) };
     }
   });
   if (options.json === true) for (const end of ends.values()) printCancelled(end, true);
@@ -127,6 +130,7 @@ async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise
   const failedRuns = all.filter(({ failedRun }) => failedRun).length;
   if (failedRuns > 0) printNotice(`this fails ${count(failedRuns, 'workflow run')}, which must be started again`);
   printForeignCount(foreign);
+  for (const notice of notices) printNotice(notice);
   printDependentsNotice(dependents);
   return ExitCode.done;
 }

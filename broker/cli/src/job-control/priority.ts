@@ -5,6 +5,7 @@ import { MAX_PRIORITY } from '@reelhost/protocol';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { withBroker } from '../client/connect/broker-access.js';
 import { inspect } from '../client/connect/connection.js';
+import { furtherFilesNotices } from '../client/jobs/further-files.js';
 import { inBatches, type JobEntry } from '../client/jobs/history.js';
 import { actionFilter, type FilterFlags, isLocal, printForeignCount, selectJobs } from '../client/jobs/job-filter.js';
 import { findJobs, shortId } from '../client/jobs/job-ids.js';
@@ -27,7 +28,8 @@ export interface PriorityOptions extends PathOptions, FilterFlags {
 export async function changePriority(words: readonly string[], options: PriorityOptions): Promise<number> {
   const { priority, ids } = readOperands(words);
   const filter = actionFilter(ids, options, ['waiting']);
-  const { jobs, foreign, refusals, sent } = await withBroker(options, async (client, { runs }) => {
+  const { jobs, foreign, refusals, sent, notices } = await withBroker(options, async (client, host) => {
+    const { runs } = host;
     const found = filter
       ? await selectJobs(client, { ...filter, states: ['waiting'] }, runs)
       : { jobs: await findJobs(client, ids), foreign: 0 };
@@ -36,7 +38,8 @@ export async function changePriority(words: readonly string[], options: Priority
     const jobs = filter && priority > 0 ? found.jobs.toReversed() : found.jobs;
     const refusals = await inBatches(jobs, (job) => change(client, job, priority));
     const running = filter ? (await selectJobs(client, { ...filter, states: ['running'] }, runs)).jobs : [];
-    return { ...found, jobs, refusals, sent: await waitingAtGateway(client, running) };
+    const notices = filter ? await furtherFilesNotices(client, filter, host) : [];
+    return { ...found, jobs, refusals, notices, sent: await waitingAtGateway(client, running) };
   });
   const changed = jobs.filter((_, at) => refusals[at] === undefined);
   for (const { id } of changed) {
@@ -53,6 +56,7 @@ export async function changePriority(words: readonly string[], options: Priority
   if (sent.length > 0)
     printNotice(`left out: ${count(sent.length, 'job')} waiting at a gateway; ${resubmitAdvice('ID', priority)}`);
   printForeignCount(foreign);
+  for (const notice of notices) printNotice(notice);
   return ExitCode.done;
 }
 

@@ -6,6 +6,7 @@ import { awaitHost } from '../client/connect/await-host.js';
 import { asCommandError, withBroker } from '../client/connect/broker-access.js';
 import { type AskOptions, WaitLimit } from '../client/connect/next-broker.js';
 import { discreetName } from '../client/jobs/discreet-name.js';
+import { furtherFilesNotices } from '../client/jobs/further-files.js';
 import { inBatches, type JobEntry, newestFirst } from '../client/jobs/history.js';
 import {
   actionFilter,
@@ -60,6 +61,13 @@ interface Awaited {
   readonly warnings?: readonly string[];
 }
 
+/** The result of a search by a filter. */
+interface Matches extends Awaited {
+  readonly foreign: number;
+  /** The notices about watches that have further files. */
+  readonly notices: readonly string[];
+}
+
 /** @returns 0 if all jobs succeeded, else 1; 130 after Ctrl-C */
 export async function waitForJobs(words: readonly string[], given: WaitOptions): Promise<number> {
   const waitLimit = given.timeout === undefined ? undefined : new WaitLimit(given.timeout);
@@ -83,8 +91,10 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
   const skipsEnded = isOpen && filter.since === undefined;
   const seen = new Set<string>();
   const unfinished = { ...filter, states: UNFINISHED };
-  const search = (...wanted: JobFilter[]): Promise<Awaited & { readonly foreign: number }> =>
-    withBroker(options, async (client, { runs }) => {
+  const search = (...wanted: JobFilter[]): Promise<Matches> =>
+    withBroker(options, async (client, host) => {
+      const { runs } = host;
+      const notices = await furtherFilesNotices(client, filter, host);
       const found: Selection[] = [];
       for (const each of wanted) found.push(await selectJobs(client, each, runs));
       const byId = new Map(found.flatMap(({ jobs }) => jobs.map((job) => [job.id, job] as const)));
@@ -92,10 +102,12 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
         .filter(({ id, endedAt }) => endedAt === null || !seen.has(id))
         .sort(newestFirst)
         .reverse();
-      return { ...(await awaitedOf(client, oldestFirst, runs)), foreign: found[0]?.foreign ?? 0 };
+      return { ...(await awaitedOf(client, oldestFirst, runs)), foreign: found[0]?.foreign ?? 0, notices };
     });
   let awaited = await search(skipsEnded ? unfinished : filter);
   printForeignCount(awaited.foreign);
+  const firstNotices = awaited.notices;
+  for (const notice of firstNotices) printNotice(notice);
   if (awaited.ids.length === 0) printNotice('no job to wait for');
   if (skipsEnded) await printFailuresNotice({ ...filter, since: startedAt - JUST_FAILED_MS }, awaited.ids, options);
   const interrupt = interruptSignal();
@@ -116,6 +128,7 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
       const retried = skipsEnded ? [unfinished, { ...recent, states: FINISHED }] : [];
       awaited = await interruptibly(search(recent, ...retried), interrupt);
     }
+    for (const notice of awaited.notices) if (!firstNotices.includes(notice)) printNotice(notice);
     return watch === undefined ? code : reportRemoved(await interruptibly(watch.read(), interrupt), seen, code);
   } finally {
     await watch?.close();

@@ -14,11 +14,13 @@ import { noticesOf } from '../run/preset-result.js';
 import { endOf } from '../wait/job-end.js';
 import { afterTaskFailure, type NextStep } from './after-failure.js';
 import { CurrentJobs } from './current-job.js';
+import { isDiskFaultCode } from './disk-faults.js';
 import { EncodeAttempts } from './encode-attempts.js';
 import type { FileIdentities } from './file-identities.js';
 import { grown, isAsListed, oldestFirst, type Scan, SettleTracker, statFile, type WatchedFile } from './folder.js';
 import { FolderChanges } from './folder-changes.js';
 import { jobsOf } from './identity.js';
+import type { Delay } from './left-files.js';
 import { type Edit, type Memo, triesBefore, type WatchMemory } from './memory.js';
 import type { OldResults } from './old-results.js';
 import { stemOf } from './out-names.js';
@@ -71,7 +73,7 @@ export class Backlog {
   readonly #identities: FileIdentities;
   readonly #encodes: EncodeAttempts;
   /** When a file may be tried again. The key identifies the file's version, see identity.ts. */
-  readonly #cooldowns = new Map<string, number>();
+  readonly #cooldowns = new Map<string, Delay & { readonly name: string; readonly until: number }>();
   /**
    * The files that are completely written but not yet processed, as of the last listing. Keyed by name, oldest first.
    */
@@ -91,15 +93,19 @@ export class Backlog {
   readonly #leases = new ReadLeases();
   readonly #search = new ProcSearch();
 
-  /** @param hold called after a failure that the file did not cause, to delay the jobs of all files */
+  /**
+   * @param hold called after a failure that the file did not cause, to delay the jobs of all files
+   * @param isDryRun writes no record
+   */
   constructor(
     private readonly setup: Setup,
-    private readonly hold: (reason: string) => void,
+    private readonly hold: (delay: Delay) => void,
+    isDryRun = false,
   ) {
     const { options } = setup;
     this.#settleTracker = new SettleTracker(options.settle);
     this.#stateDir = runningHost(options).stateDir;
-    this.#records = new Records(setup);
+    this.#records = new Records(setup, isDryRun);
     this.#memory = this.#records.memory;
     this.#identities = this.#records.identities;
     this.oldResults = this.#records.oldResults;
@@ -118,6 +124,15 @@ export class Backlog {
   /** Whether a file has failed during this run, or the last listing has a file that failed in any run. */
   get hasFailures(): boolean {
     return this.tally.failed > 0 || this.#holdsFailedFile;
+  }
+
+  /** Why each file waits that will be tried again much later. `next` does not count those files. */
+  get resting(): Delay[] {
+    return [...this.#cooldowns].flatMap(([identity, cooldown]) => {
+      const { name } = cooldown;
+      const file = this.#due.has(name) || this.#growing.has(name) ? undefined : statFile(this.setup.folder, name);
+      return file !== undefined && this.#identities.of(file) === identity ? cooldown : [];
+    });
   }
 
   /** The time until the next scan is allowed. Scans are spaced out to limit their cost, see scan-pace.ts. */
@@ -297,11 +312,13 @@ export class Backlog {
     const still = this.#settleTracker.sift(open, Date.now(), isShare);
     const fresh = still.filter((file) => this.#due.get(file.name) !== file);
     if (fresh.length > 0) this.#search.forget();
+    // Check a newly due file even if none can begin, so that a stalled upload does not count as waiting.
+    const unchecked = slots > 0 ? fresh : fresh.filter(({ name }) => !this.#due.has(name));
     // Store the listing before the `await` below, because a job may end meanwhile and update `#due`.
     this.#due = new Map(still.map((file) => [file.name, file]));
     this.#growing = new Map(open.filter(({ name }) => !this.#due.has(name)).map((file) => [file.name, file]));
     const waited = cpuWait();
-    const written = slots > 0 ? await writtenNow(fresh, this.#leases, this.#search) : new Set();
+    const written = await writtenNow(unchecked, this.#leases, this.#search);
     const waitedMs = waited();
     for (const file of fresh) if (written.has(file.path)) this.#putBack(file);
     const arrivals = open.filter(
@@ -380,7 +397,7 @@ export class Backlog {
       }
       const isSent = fieldsOf(error.details)['sentTo'] !== undefined;
       const failure = { ...error, isSent, isCancelled: state === 'cancelled' };
-      return this.#fail(memo, job, afterTaskFailure(failure, triesBefore(memo), options.once === true), error.message);
+      return this.#fail(memo, job, afterTaskFailure(failure, triesBefore(memo), options.once === true), error);
     }
     if (outcome.state === 'completed') {
       const result = fieldsOf(outcome.result);
@@ -394,20 +411,20 @@ export class Backlog {
     }
     const isCancelled = outcome.state === 'cancelled';
     const { next, counts } = this.#encodes.afterFailure(memo, { ...outcome.error, isCancelled });
-    this.#fail(
-      { ...memo, ...counts },
-      job,
-      next,
-      isCancelled ? `it was cancelled${byWhom(outcome.error)}` : outcome.error.message,
-    );
+    const message = isCancelled ? `it was cancelled${byWhom(outcome.error)}` : outcome.error.message;
+    this.#fail({ ...memo, ...counts }, job, next, { type: outcome.error.type, message });
   }
 
-  #fail(memo: Attempt, job: string, next: NextStep, message: string): void {
+  #fail(memo: Attempt, job: string, next: NextStep, { type, message }: { type: string; message: string }): void {
+    const isDiskFault = isDiskFaultCode(type);
     if (next === 'failed') this.#store({ ...memo, state: 'failed' });
     else this.#store({ ...memo, state: 'again', attempt: memo.attempt + 1 });
-    if (next === 'hold') return this.hold(message);
+    if (next === 'hold') return this.hold({ reason: message, isDiskFault });
     if (next === 'look') return;
-    if (next === 'rest') this.#cooldowns.set(memo.identity, Date.now() + COOLDOWN_MS);
+    const { name, identity } = memo;
+    const later = `${name} is tried again every hour: ${message}`;
+    if (next === 'rest')
+      this.#cooldowns.set(identity, { name, until: Date.now() + COOLDOWN_MS, reason: later, isDiskFault });
     this.tally.failed += 1;
     const reason = next === 'rest' ? `${message}; retrying in an hour` : message;
     this.setup.reporter.report({ event: 'failed', file: memo.name, job, reason });
@@ -425,6 +442,6 @@ export class Backlog {
   #isSettled(file: WatchedFile): boolean {
     const memo = this.#memory.of(file.name);
     if (memo === undefined || memo.identity !== this.#identities.of(file)) return false;
-    return memo.state !== 'again' || (this.#cooldowns.get(memo.identity) ?? 0) > Date.now();
+    return memo.state !== 'again' || (this.#cooldowns.get(memo.identity)?.until ?? 0) > Date.now();
   }
 }

@@ -12,7 +12,7 @@ import { type HostChoice, openHost } from '../client/host/local-host.js';
 import { type JobFlags, jobName, jobOptions, submitter } from '../client/jobs/job-options.js';
 import { fillIn, findPreset, type PresetFlags, presetOrder } from '../config/presets.js';
 import { fieldsOf } from '../core/json-fields.js';
-import { CommandError, ExitCode, usage } from '../exit-codes.js';
+import { ExitCode, usage } from '../exit-codes.js';
 import { type DistributionFlags, distributionOf } from '../run/distribution.js';
 import { withoutProgram } from '../run/run.js';
 import { submit } from '../run/submit.js';
@@ -21,6 +21,7 @@ import { requireDemands } from '../submit/job-demands.js';
 import { warnOfOtherValues } from '../submit/job-variables.js';
 import { lookUpTask, openTaskHost, requireArguments } from '../submit/task-host.js';
 import { printNotice } from '../terminal/terminal.js';
+import { OutFolderError } from './disk-faults.js';
 import type { WatchedFile } from './folder.js';
 
 /** The flags of `watch` that say what to do with a file. */
@@ -199,10 +200,10 @@ async function mayEdit(client: BrokerClient, task: string, out: unknown): Promis
 
 function makeOutFolder(path: string): void {
   const unmounted = unmountedReason(path);
-  if (unmounted !== undefined) throw new CommandError(ExitCode.unhealthy, unmounted);
+  if (unmounted !== undefined) throw new OutFolderError(ExitCode.unhealthy, unmounted);
   try {
     makeFolder(path);
   } catch (cause) {
-    throw new CommandError(ExitCode.unhealthy, fileErrorMessage(cause), { cause });
+    throw new OutFolderError(ExitCode.unhealthy, fileErrorMessage(cause), { cause });
   }
 }

@@ -1,7 +1,7 @@
 /** A program that reads a watch's events brings the next file as soon as it gets one. */
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
 import { Backlog } from './backlog.js';
 import { statFile } from './folder.js';
@@ -22,10 +22,12 @@ function watch(task, report = () => undefined) {
   mkdirSync(out, { recursive: true });
   const options = { task, subfolders: true, settle: 0, stateDir: join(dir, 'state') };
   const feed = { key: 't', overwrites: task !== undefined };
-  return new Backlog(
+  const backlog = new Backlog(
     { folder: inFolder(), out, feed, options, reporter: { isNews: () => false, report } },
     () => undefined,
   );
+  onTestFinished(() => backlog.close());
+  return backlog;
 }
 
 describe.each([

@@ -57,11 +57,13 @@ const MAX_LINKS = 40;
 /**
  * Returns the real paths of both folders. A watch that `reelhost up` runs waits for a missing folder, whose disk may be
  * mounted later.
+ * @param onWait called before each pause of that wait
  * @throws CommandError usage
  */
 export async function resolvePaths(
   folder: string,
   { feed, options, reporter }: Omit<Setup, 'folder' | 'out'>,
+  onWait?: (paths: WatchPaths, reason: string, isOutMissing: boolean) => Promise<void>,
 ): Promise<WatchPaths> {
   const [from, to] = [expandHome(folder), expandHome(options.out ?? folder)];
   const currentPaths = (): WatchPaths => expectedPaths(folder, options);
@@ -78,6 +80,7 @@ export async function resolvePaths(
     if (options.attached !== true) throw new CommandError(ExitCode.usage, reason);
     if (reported !== reason) reporter.report({ event: 'held', reason, againInMs: RETRY_MS });
     reported = reason;
+    await onWait?.(currentPaths(), reason, missing.which === 'out');
   }
   const paths = currentPaths();
   // Record again that all watched files were missing. The state file is named after the folders' real paths, which a

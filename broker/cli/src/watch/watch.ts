@@ -29,6 +29,7 @@ import { CommandError, ExitCode } from '../exit-codes.js';
 import { type Confinement, readConfinement } from '../run/confinement.js';
 import { withoutFigures, withShortIds } from '../terminal/wait-reasons.js';
 import { type Attempt, Backlog, type Work } from './backlog.js';
+import { isDiskFault } from './disk-faults.js';
 import { feedOf } from './feed.js';
 import { continueSteps, findRetried, hasChangedStep, submitOnce } from './file-job.js';
 import { hasFilledDisk } from './filled-disk.js';
@@ -36,9 +37,11 @@ import { printFirstRunHint } from './first-run-hint.js';
 import type { WatchedFile } from './folder.js';
 import { FolderPresence } from './folder-presence.js';
 import { jobIdOf } from './identity.js';
+import { type Delay, LeftFiles } from './left-files.js';
 import { UnrecordedJobError } from './memory.js';
 import { mountPoints } from './out-mount.js';
 import { stemOf } from './out-names.js';
+import { OutageCount } from './outage-count.js';
 import { reporterFor } from './reporter.js';
 import { RETRY_MS, resolvePaths, type Setup, type WatchOptions } from './setup.js';
 import { lockForWatch } from './watch-lock.js';
@@ -61,10 +64,16 @@ export async function watch(folder: string, words: readonly string[], options: W
   const reporter = reporterFor(options);
   watchParentPipe();
   if (options.attached === true) takeOwnerUmask();
-  const paths = await resolvePaths(folder, { feed, options, reporter });
+  const left = new LeftFiles(folder, feed, options);
+  const outage = new OutageCount(left);
+  const paths = await resolvePaths(folder, { feed, options, reporter }, async (expected, reason, isOutMissing) => {
+    await outage.update({ ...expected, feed, options, reporter }, new Set(), isOutMissing);
+    left.publish(expected.folder, 0, { reason, isDiskFault: true });
+  }).finally(() => outage.close());
   const setup = { ...paths, feed, options, reporter };
+  left.publish(paths.folder, 0, undefined);
   const unlock = await lockForWatch(setup);
-  const watcher = new Watcher(setup);
+  const watcher = new Watcher(setup, left, outage);
   const endSignals = onStopSignal(() => watcher.stop());
   reporter.report({ event: 'watching', ...paths, command: feed.title });
   return watcher.run().finally(endSignals).finally(unlock);
@@ -79,6 +88,11 @@ class Watcher {
   #client: BrokerClient | undefined;
   #watch: ReturnType<typeof untilLost> | undefined;
   #heldUntil = 0;
+  /** Why all files wait, until `#heldUntil`. */
+  #held: Delay | undefined;
+  /** Why each file's job is still queued, by the file's name. */
+  readonly #queued = new Map<string, string>();
+  #isOutMissing = false;
   #isStopped = false;
   readonly #stopping = new AbortController();
   #isOpening = false;
@@ -92,8 +106,13 @@ class Watcher {
   #isWoken = false;
   #endPause: () => void = () => undefined;
 
-  constructor(private readonly setup: Setup) {
-    this.#backlog = new Backlog(setup, (reason) => this.#hold(reason));
+  constructor(
+    private readonly setup: Setup,
+    private readonly left: LeftFiles,
+    private readonly outage: OutageCount,
+  ) {
+    this.#backlog = new Backlog(setup, (delay) => this.#hold(delay));
+    left.ended = () => this.#backlog.tally.done + this.#backlog.tally.failed;
     this.#presence = new FolderPresence(setup.options);
   }
 
@@ -111,6 +130,7 @@ class Watcher {
     // An open connection would keep the process alive after an error.
     await this.#poll()
       .finally(() => this.#backlog.close())
+      .finally(() => this.outage.close())
       .finally(() => this.#leaveHost());
     if (this.#isStopped) return this.#stoppedCode;
     return this.#backlog.hasFailures ? ExitCode.unexpected : ExitCode.done;
@@ -136,14 +156,19 @@ class Watcher {
       // Count the running jobs before the scan, which leaves out their files. If a job ended during the scan, a later
       // count would miss its file too, and the watch could wrongly seem idle.
       const inWork = this.#running.size;
-      const { ready, waiting, growing } = await this.#scan(this.#isHeld() ? 0 : options.atOnce - inWork);
+      const wasHeld = this.#isHeld();
+      if (!wasHeld) this.#held = undefined;
+      const { ready, waiting, growing } = await this.#scan(wasHeld ? 0 : options.atOnce - inWork);
       // Check the mount, because the empty mount point of a removed memory card would look as if all files were done.
       if (needsMount && !mountPoints().includes(folder))
         throw new CommandError(ExitCode.unhealthy, `${folder} is no longer mounted`);
+      // Publish before a job can end, so that `wait` knows of the further files however short that job is.
+      if (this.#running.size === 0 && !wasBusy) this.#publish();
       for (const [at, file] of (this.#isHeld() ? [] : ready).entries()) {
         if (!this.#isStopped) await this.#begin(file, waiting + ready.length - at - 1);
       }
-      const isBusy = inWork + ready.length + waiting + growing > 0;
+      this.#publish();
+      const isBusy = inWork + ready.length + waiting + growing + this.left.count > 0;
       if (!isBusy && (wasBusy || options.once === true)) reporter.report({ event: 'idle', ...this.#backlog.tally });
       if (!isBusy && options.once === true) break;
       wasBusy = isBusy;
@@ -157,6 +182,14 @@ class Watcher {
     if (shouldReport) reporter.report({ event: 'ends', running: this.#running.size });
   }
 
+  #publish(): void {
+    const resting = this.#backlog.resting;
+    const [reason] = this.#queued.values();
+    const delays = [this.#held, ...resting, reason === undefined ? undefined : { reason, isDiskFault: false }];
+    const delay = delays.find((each) => each?.isDiskFault) ?? delays.find(Boolean);
+    this.left.publish(this.setup.folder, this.#running.size, delay);
+  }
+
   #isHeld(): boolean {
     return Date.now() < this.#heldUntil;
   }
@@ -167,6 +200,7 @@ class Watcher {
    */
   #checkFolders(): string | undefined {
     const missing = this.#presence.findMissing(this.setup);
+    this.#isOutMissing = missing?.which === 'out';
     if (missing === undefined) return undefined;
     this.#backlog.noteMissingFolder([...this.#open]);
     return missing.reason ?? `${this.setup[missing.which]} no longer exists`;
@@ -178,16 +212,29 @@ class Watcher {
   }
 
   async #scan(slots: number): Promise<Work> {
+    const { folder, options } = this.setup;
+    const [running, ended] = [new Set(this.#running.keys()), this.left.ended()];
     try {
       this.#requireFolders();
-      return await this.#backlog.next(new Set(this.#running.keys()), slots).catch((error: unknown) => {
+      const work = await this.#backlog.next(running, slots).catch((error: unknown) => {
         // The folder may have gone during the listing.
         this.#requireFolders();
         throw error;
       });
+      const others = running.size + this.#backlog.resting.length;
+      if (others + work.ready.length + work.waiting < this.left.count && options.once !== true) {
+        // Files have gone without a job, perhaps with their disk.
+        this.#requireFolders();
+        const unmounted = this.left.unmountedReason(folder);
+        if (unmounted !== undefined) throw new CommandError(ExitCode.unhealthy, unmounted);
+      }
+      this.outage.close();
+      this.left.noteScan(folder, work, others, ended);
+      return work;
     } catch (error) {
-      if (this.setup.options.once === true) throw error;
-      this.#hold((error as Error).message, RETRY_MS);
+      if (options.once === true) throw error;
+      this.#hold({ reason: (error as Error).message, isDiskFault: true }, RETRY_MS);
+      await this.outage.update(this.setup, new Set(this.#running.keys()), this.#isOutMissing);
       return { ready: [], waiting: 0, growing: 1 };
     }
   }
@@ -250,7 +297,7 @@ class Watcher {
       if (commandError.code === ExitCode.usage && options.attached !== true) throw commandError;
       // Retry soon after losing the broker, because it restarts quickly, or the next poll starts another one.
       const isBrief = error instanceof BrokerError || error instanceof UnrecordedJobError;
-      this.#hold(error.message, isBrief ? RETRY_MS : HELD_MS);
+      this.#hold({ reason: error.message, isDiskFault: isDiskFault(error) }, isBrief ? RETRY_MS : HELD_MS);
     }
   }
 
@@ -258,6 +305,7 @@ class Watcher {
   #occupySlot(name: string, work: Promise<unknown>): void {
     const ended = work.finally(() => {
       this.#running.delete(name);
+      this.#queued.delete(name);
       this.setup.reporter.forget(name);
       this.#wake();
     });
@@ -297,6 +345,8 @@ class Watcher {
   async #outcomeOf(client: BrokerClient, job: JobHandle, file: string): Promise<JobOutcome | undefined> {
     const { reporter } = this.setup;
     const shown = followProgress(job, ({ stage, percent, detail, ...fields }) => {
+      if (stage === 'waiting' && detail !== undefined) this.#queued.set(file, withShortIds(detail));
+      else this.#queued.delete(file);
       if (stage === 'waiting' && detail !== undefined && reporter.isNews(file, withoutFigures(detail)))
         reporter.report({ event: 'waiting', file, job: job.jobId, reason: withShortIds(detail) });
       reporter.progress(file, percent, detail, fields);
@@ -351,7 +401,9 @@ class Watcher {
   }
 
   /** Delays all files by `againInMs`. A repeated reason is reported only once. */
-  #hold(reason: string, againInMs = HELD_MS): void {
+  #hold(delay: Delay, againInMs = HELD_MS): void {
+    const { reason } = delay;
+    this.#held = delay;
     this.#heldUntil = Date.now() + againInMs;
     if (this.setup.reporter.isNews(HELD, reason)) this.setup.reporter.report({ event: 'held', reason, againInMs });
   }

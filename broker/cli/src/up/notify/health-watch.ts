@@ -49,10 +49,12 @@ export class HealthWatch {
       // Import these modules lazily, so that a host that does not announce `unhealthy` never loads them.
       const { readHostStatus } = await import('../../status/host-status.js');
       const { hasCrashTrouble } = await import('../../client/health/part-troubles.js');
+      const { WATCH_HELD } = await import('../../status/watches.js');
       const { troubles, up, broker } = await readHostStatus({ socket, stateDir });
       return {
         troubles: troubles.map((trouble) => ({ ...trouble, message: redactLine(trouble.message) })),
-        hasCrash: up?.alive === true && hasCrashTrouble(up, broker),
+        hasCrash:
+          troubles.some(({ code }) => code === WATCH_HELD) || (up?.alive === true && hasCrashTrouble(up, broker)),
       };
     } catch (error) {
       log('warn', 'notify.failed', { reason: `cannot read the host's health: ${(error as Error).message}` });

@@ -6,7 +6,8 @@
  */
 import type { BrokerClient } from '@reelhost/sdk';
 import { inspect, inspectPages } from '../../client/connect/connection.js';
-import { newestUntitledJobs, readSession } from '../../client/jobs/history.js';
+import { readSession } from '../../client/jobs/history.js';
+import { readWatches } from '../../client/state-dir/watch-status.js';
 import { IdleRule } from '../../core/host-notices.js';
 import { type Ends, NO_ENDS, type Notice } from '../../core/notices.js';
 import { readCounted, storeCounted } from './counted-ends.js';
@@ -61,7 +62,9 @@ export class IdleWatch {
 
   async #poll(): Promise<void> {
     const timer = this.#timer;
-    const isEmpty = await this.#feed.ask(isQueueEmpty);
+    const hasFilesLeft = readWatches(this.host.stateDir).some(({ left }) => left > 0);
+    const check = this.#rule.isLastPoll ? isQueueEmpty : areSessionsUnused;
+    const isEmpty = hasFilesLeft ? undefined : await this.#feed.ask(check);
     // If the timer has changed, another job has ended during the query and has scheduled a new poll.
     if (this.#hasEnded || this.#timer !== timer) return;
     const notice = this.#rule.looked(isEmpty, performance.now());
@@ -81,11 +84,14 @@ export class IdleWatch {
 async function isQueueEmpty(client: BrokerClient): Promise<boolean> {
   const { jobs } = (await inspect(client, 'stats')).data.journal;
   if (['available', 'executing', 'retryable'].some((state) => jobs[state])) return false;
-  // A job that waits for another job is `scheduled` too, so check the reason.
-  for await (const page of newestUntitledJobs(client, () => jobs['scheduled'] || 1, { state: 'scheduled' })) {
-    if (page.some(({ waiting }) => waiting?.reason !== 'time')) return false;
-  }
-  // Check the open sessions too, because a gateway's job is still unfinished between two of its ops.
+  // A job that waits for another job is `scheduled` too. The broker lists such jobs before the delayed ones.
+  const next = jobs['scheduled'] ? (await inspect(client, 'jobs', { state: 'waiting', limit: 1 })).data : [];
+  if (next.some(({ waiting }) => waiting?.reason !== 'time')) return false;
+  return areSessionsUnused(client);
+}
+
+/** Whether no open session has had an op. A gateway's job is still unfinished between two of its ops. */
+async function areSessionsUnused(client: BrokerClient): Promise<boolean> {
   for await (const page of inspectPages(client, 'sessions', { state: 'open' })) {
     for (const { session_id } of page) if ((await readSession(client, session_id)).ops.length > 0) return false;
   }

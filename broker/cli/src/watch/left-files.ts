@@ -1,0 +1,102 @@
+/**
+ * Counts the files that a watch has left, and publishes that count with the reason why the watch waits.
+ *
+ * Files that cannot be seen are still left. So the last count stays while the folder is missing or unmounted, and
+ * afterwards until the files have settled again. A `[[watch]]` also keeps it across a restart.
+ */
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run-task';
+import { liesOnMount } from '@reelhost/daemon/platform/mounts';
+import { readWatchStatus, sweepWatchStatuses, writeWatchStatus } from '../client/state-dir/watch-status.js';
+import { runningHost } from '../config/paths.js';
+import type { Work } from './backlog.js';
+import type { Feed } from './feed.js';
+import { digest } from './identity.js';
+import { isEmptyFolder, mountPoints } from './out-mount.js';
+import type { WatchOptions } from './setup.js';
+
+/** Why files wait. */
+export interface Delay {
+  readonly reason: string;
+  /** Whether the cause is a missing folder, or a full or failing disk. */
+  readonly isDiskFault: boolean;
+}
+
+/** How long files that have come back may take to count again, beyond `--settle`. It exceeds a share's settle time. */
+const RETURN_MS = 120_000;
+
+export class LeftFiles {
+  /** How many files this watch has finished or given up. */
+  ended = (): number => 0;
+  readonly #stateDir: string;
+  readonly #key: string;
+  /** The files that were left at the last count, plus those that had ended by then. */
+  #total: number;
+  #mount: string | null;
+  /** Until when unsettled files are taken for those of the last count. Undefined before a scan has seen them again. */
+  #returnsUntil: number | undefined;
+  #published = '';
+
+  /** @param folder the watched folder as the user has named it */
+  constructor(
+    folder: string,
+    feed: Feed,
+    private readonly options: WatchOptions,
+  ) {
+    const { attached, out, ext, exclude, subfolders } = options;
+    this.#stateDir = runningHost(options).stateDir;
+    this.#key = digest(attached === true ? [folder, out, feed.key, ext, exclude, subfolders] : crypto.randomUUID());
+    const stored = readWatchStatus(this.#stateDir, this.#key);
+    this.#total = stored?.watch.left ?? 0;
+    this.#mount = stored?.mount ?? null;
+  }
+
+  get count(): number {
+    return Math.max(0, this.#total - this.ended());
+  }
+
+  /** Records that the files cannot be counted now. */
+  noteOutage(): void {
+    this.#returnsUntil = undefined;
+  }
+
+  /** Returns a message if the files that are left have gone with their disk, whose empty mount point remains. */
+  unmountedReason(folder: string): string | undefined {
+    const mount = this.#mount;
+    if (this.count === 0 || mount === null || mountPoints().includes(mount) || !isEmptyFolder(mount)) return undefined;
+    const advice = `mount it, or put any file into ${mount} if you no longer use that disk`;
+    return `nothing is mounted on ${mount}, which held ${folder}; ${advice}`;
+  }
+
+  /**
+   * Records the result of a scan.
+   * @param others the files that are left, but are not part of `work`
+   * @param ended the value of {@link ended} before the scan
+   */
+  noteScan(folder: string, { ready, waiting, growing }: Work, others: number, ended: number): void {
+    const now = performance.now();
+    const found = ended + others + ready.length + waiting;
+    const isFresh = this.count === 0 || this.#returnsUntil === undefined;
+    this.#returnsUntil ??= now + (this.options.settle ?? 0) + RETURN_MS;
+    if (found >= this.#total) this.#returnsUntil = 0;
+    this.#total = now < this.#returnsUntil ? Math.min(this.#total, found + growing) : found;
+    if (isFresh && this.count > 0) this.#mount = mountPoints().findLast((path) => liesOnMount(folder, path)) ?? null;
+  }
+
+  /** Writes the status if it has changed. @param submitted how many of the files have a job */
+  publish(folder: string, submitted: number, delay: Delay | undefined): void {
+    const { task = LOCAL_RUN_TASK, attached } = this.options;
+    const left = Math.max(this.count, submitted);
+    const why = { reason: delay?.reason ?? null, isDiskFault: delay?.isDiskFault ?? false };
+    const watch = { pid: process.pid, folder, task, left, further: left - submitted, ...why };
+    const status = { watch, mount: this.#mount, isKept: attached === true && left > 0 };
+    const text = JSON.stringify(status);
+    if (text === this.#published) return;
+    try {
+      writeWatchStatus(this.#stateDir, this.#key, status);
+      if (this.#published === '') sweepWatchStatuses(this.#stateDir);
+      this.#published = text;
+    } catch {
+      // The broker reports a full state directory, and the next poll writes again.
+    }
+  }
+}
