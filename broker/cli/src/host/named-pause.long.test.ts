@@ -42,6 +42,7 @@ describe.concurrent('named pauses', () => {
     await command(owner, 'other', '--uses', 'gpu');
     await begun(owner, 'other');
     expect(await owner.ok('jobs', a)).toContain('waiting for queue cnn, which is paused');
+    expect(await owner.ok('status')).toMatch(/gpu, 1 of 1 in use\n +held by .*\n\n/);
     const listed = async (...flags) => (await json(owner, 'jobs', ...flags)).jobs.map(({ id }) => id);
     expect(await listed('--queue', 'cnn')).toEqual([c, b, a]);
     expect(await listed('--queue', 'default', '--waiting')).toEqual([dependent]);

@@ -1,6 +1,6 @@
 /** Explains why a job waits, and who holds or wants each resource. Changes nothing. */
 
-import { labelOf } from '@reelhost/daemon/contracts/pause-target';
+import { labelOf, type PauseTarget } from '@reelhost/daemon/contracts/pause-target';
 import { type DemandView, type ResourcesView, usesFault, type WaitingView, wholeOfQueue } from '@reelhost/protocol';
 import { opOf } from '../jobs/job-contents.js';
 import { isBehind } from '../jobs/pacing.js';
@@ -17,7 +17,7 @@ import type { Core } from '../state.js';
 import { ancestorsOf, lendersAmong, scarceForStep, stepShortage } from '../steps/lending.js';
 import { missingReportText } from './missing-reports.js';
 import { pausesOn } from './named-pauses.js';
-import { drainOrPauseBlocker, evictionDemand, findPlacement, stoppingDependency } from './placement.js';
+import { drainOrPauseBlocker, evictionDemand, findPlacement, type Placement, stoppingDependency } from './placement.js';
 import { evictionView, firstStartsText, idleHolders, loadsView, residentHolders } from './resident-views.js';
 import { routeOf } from './settlement.js';
 
@@ -70,13 +70,14 @@ function blockerView(core: Core, job: Job): WaitingView {
   const { task, queue } = job.definition;
   const budget = budgetBefore(core, job);
   const op = hasOwners(core, task) ? opOf(core, job) : null;
-  const { blocker, peer, needs } = findPlacement(core, job, { ...routeOf(core, job), op }, budget);
+  const placement = findPlacement(core, job, { ...routeOf(core, job), op }, budget);
+  const { blocker, peer, needs } = placement;
   const executor = peer?.name ?? peer?.runtimeId;
   const ancestors = ancestorsOf(core, job);
   const shortage = ancestors.length > 0 ? stepShortage(core, ancestors, needs) : budget.lack(needs, job);
   const demand = blocker === null ? evictionDemand(core, job, needs, budget) : null;
   if (demand !== null) return evictionView(core, demand);
-  const pauses = blocker === 'executor' || blocker === 'paused' ? pausesOn(core, job, peer).map(labelOf) : [];
+  const pauses = pausesBehind(core, job, placement).map(labelOf);
   if (pauses.length > 0)
     return { reason: 'paused', message: `${pauses.join(' and ')}, which ${pauses.length > 1 ? 'are' : 'is'} paused` };
   // If both the slot and a resource are taken, report the resource, which is more informative.
@@ -140,6 +141,11 @@ function blockerView(core: Core, job: Job): WaitingView {
   }
 }
 
+/** The named pauses that are the reason why the job has no place. */
+function pausesBehind(core: Core, job: Job, { blocker, peer }: Placement): readonly PauseTarget[] {
+  return blocker === 'executor' || blocker === 'paused' ? pausesOn(core, job, peer) : [];
+}
+
 /** The capacity that running work and earlier jobs leave for this job. Clients that wait for a hold are not counted. */
 function budgetBefore(core: Core, job: Job): Budget {
   const budget = new Budget(core);
@@ -194,8 +200,11 @@ export function resourcesView(core: Core): ResourcesView {
   const lanes: Waiters[] = [];
   for (const lane of [...core.lanes.tasks.values()].flatMap((each) => [...each])) {
     const head = core.lanes.peek(lane);
-    const needs =
-      head === undefined ? null : (findPlacement(core, head, lane.route, budget).needs ?? needsOn(core, head, null));
+    if (head === undefined) continue;
+    const placement = findPlacement(core, head, lane.route, budget);
+    // A job that a named pause holds back claims no resource, so it is not in line for one.
+    if (pausesBehind(core, head, placement).length > 0) continue;
+    const needs = placement.needs ?? needsOn(core, head, null);
     if (needs !== null) lanes.push({ jobs: lane.jobs.items, needs });
   }
   const resources = Object.entries(core.policy.resources).map(([name, capacity]) => {
