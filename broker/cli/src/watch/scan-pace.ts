@@ -42,7 +42,9 @@ export class CheckPace {
   }
 
   async run(check: () => Promise<void>): Promise<void> {
-    const from = Math.max(this.#nextCheckAt, performance.now() - CHECK_CREDIT_MS);
+    const now = performance.now();
+    // The end of a job can force an early check. Such debts must not add up, or a busy hour would blind the watch.
+    const from = Math.min(now, Math.max(this.#nextCheckAt, now - CHECK_CREDIT_MS));
     const before = process.cpuUsage();
     await check();
     const { user, system } = process.cpuUsage(before);
