@@ -179,11 +179,11 @@ describe.runIf(requires('linux'))('where no lease answers', () => {
   });
 
   it('begins no file that has arrived with its writer just after a search', async () => {
-    const { poll } = watch(2);
-    expect(await poll()).toBe('000.txt');
-    hold('new.txt');
-    appendFileSync(inFolder('new.txt'), 'x');
-    expect([await poll(10), await poll(10)]).toEqual(['001.txt', undefined]);
+    const { backlog } = watch(1);
+    expect((await backlog.next(NONE, 2)).ready).toHaveLength(1);
+    hold('day/new.txt');
+    appendFileSync(inFolder('day/new.txt'), 'x');
+    expect(await backlog.next(new Set(['000.txt']), 1)).toMatchObject({ ready: [], growing: 1 });
   });
 
   it('searches once for many short jobs', async () => {

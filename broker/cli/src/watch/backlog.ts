@@ -158,7 +158,9 @@ export class Backlog {
 
   /** Chooses up to `slots` files that are not `running`. Lists the folder only if its files may have changed. */
   async next(running: ReadonlySet<string>, slots: number): Promise<Work> {
-    if (this.#mustScan || this.msUntilScan <= TIMER_SLACK_MS) await this.#scan(running, slots);
+    // A new file would only queue behind the ready ones, so short jobs in a row need no scan between them.
+    const isNeedless = this.#hasReady(running, slots) && Math.abs(Date.now() - this.#scannedAt) < POLL_MS;
+    if (this.#mustScan || (this.msUntilScan <= TIMER_SLACK_MS && !isNeedless)) await this.#scan(running, slots);
     const ready = await this.#choose(running, slots);
     if (ready.length === 0 && this.#mustScan) return this.next(running, slots);
     if (this.#due.size + this.#growing.size === 0) this.close();
@@ -177,19 +179,25 @@ export class Backlog {
     return this.#changes === undefined || this.#isDrained;
   }
 
+  /** Whether a due file waits for each free slot. */
+  #hasReady(running: ReadonlySet<string>, slots: number): boolean {
+    return slots > 0 && this.#due.size - [...running].filter((name) => this.#due.has(name)).length >= slots;
+  }
+
   /** Checks a local folder for changes, and lists it whole if that is due. Any other folder is always listed whole. */
   async #scan(running: ReadonlySet<string>, slots: number): Promise<void> {
     const changes = this.#changes;
-    const isCheap = this.#isDrained && changes?.isSmall === true;
+    const isOnce = this.setup.options.once === true;
+    // Only a whole listing shows that no file at all is left to process. `--once` ends with one, whatever it costs.
+    const needsListing = this.#isDrained && (isOnce || changes?.isSmall === true);
     this.#isDrained = false;
     this.#scannedAt = Date.now();
-    if (changes?.isReliable === true && !isCheap) {
+    if (changes?.isReliable === true && !needsListing) {
       await this.#checkPace.run(() => this.#check(changes, running, slots));
-      const hasReady = slots > 0 && this.#due.size > [...running].filter((name) => this.#due.has(name)).length;
-      const delayMs = hasReady || Number.isFinite(this.#settleTracker.nextAt) ? LISTING_DELAY_MS : 0;
+      const isUrgent = this.#hasReady(running, Math.min(slots, 1)) || Number.isFinite(this.#settleTracker.nextAt);
+      const delayMs = isUrgent ? LISTING_DELAY_MS : 0;
       const isDue = Math.max(changes.msUntilListing, this.#pace.msUntilScan) + delayMs <= 0;
-      // `--once` ends with a whole listing, because only that shows that no file at all is left to process.
-      const isLast = this.setup.options.once === true && running.size + this.#due.size + this.#growing.size === 0;
+      const isLast = isOnce && running.size + this.#due.size + this.#growing.size === 0;
       if (changes.isReliable && !isDue && !isLast) return;
     }
     const startedAt = performance.now();

@@ -199,7 +199,7 @@ it.each([1, 2, 3])('agrees with a whole listing after random changes, seed %d', 
   const actions = [
     () => put(anyName()),
     () => put(anyName()),
-    () => fs.writeFileSync(at(anyName()), ''),
+    () => fs.writeFileSync(at(anyName()), '', { flag: 'wx' }),
     () => fs.renameSync(at(anyName()), at(anyName())),
     () => fs.rmSync(at(anyName()), { recursive: true }),
     () => fs.symlinkSync(dir, at(anyName())),
@@ -210,9 +210,11 @@ it.each([1, 2, 3])('agrees with a whole listing after random changes, seed %d', 
     ...skipped.map(({ file, reason }) => [file, reason]),
   ];
   put('a/a.wav');
+  vi.advanceTimersByTime(600_000);
   const known = new Map(findings(scan()));
   const changes = new FolderChanges(at(''), scan(), Date.now());
   for (let step = 0; step < 150; step += 1) {
+    awaitTick();
     for (let count = 0; count < 3; count += 1) {
       try {
         pick(actions)();
