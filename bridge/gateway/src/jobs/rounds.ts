@@ -3,12 +3,17 @@
  * reconnected runners. Every ten seconds it runs the reaper, which checks its own runners and their leases. At the one
  * gateway that holds the leader lease, the reaper also ends the expired and abandoned jobs of all replicas. No lease
  * expires during the grace period after a database outage.
+ *
+ * A gateway that is alone and has no unfinished job is quiet: it withdraws its heartbeat and stops renewing the leader
+ * lease, so that the disk can sleep. The reaper still runs, but its statements write nothing unless a row is due.
  */
+import { setTimeout } from 'node:timers/promises';
 import type { RetentionClock } from '@reelhost/daemon/contracts/retention-clock';
 import { CLOSE_CODES } from '@reelhost/reelbolt-protocol';
 import type { PoolCredentials } from '../auth/pool-credentials.js';
 import type { Context } from '../context.js';
 import { DAY_MS } from '../core/limits.js';
+import { GATEWAY_SILENT_MS } from '../fleet/fleet-snapshot.js';
 import type { FleetWatch } from '../fleet/fleet-watch.js';
 import type { Health } from '../fleet/health.js';
 import type { Runners } from '../runners/runners.js';
@@ -26,6 +31,9 @@ const LOOK_EVERY_MS = 1_000;
 /** The removal of old jobs pauses three times as long as it works, so that other writers get their turn. */
 const REST = 3;
 const SHORTEST_REST_MS = 5;
+/** A starting gateway waits this long for a quiet one, which notices the newcomer at its next poll. */
+const WAKES_WITHIN_MS = 1.5 * LOOK_EVERY_MS;
+const WAKE_POLL_MS = 50;
 
 interface RoundsParts extends Context {
   readonly runners: Runners;
@@ -43,7 +51,8 @@ interface RoundsParts extends Context {
 export class Rounds {
   #isRemoving = false;
   #hasReaped = false;
-  /** When the reaper last reached the database but skipped its work, because of a grace period for renewing leases. */
+  #isQuiet = false;
+  /** When the reaper last reached the database but left the leader lease alone, in a grace period or while quiet. */
   #skippedAt = Number.NEGATIVE_INFINITY;
   /** The time since which this gateway has been able to record keepalives without interruption. */
   #reachableSince = 0;
@@ -59,6 +68,7 @@ export class Rounds {
   /** Runs the reaper and the poll once, and then schedules both. */
   async start(): Promise<void> {
     this.#reachableSince = this.parts.clock.now();
+    await this.#unlessAway(() => this.#wakeQuietGateway());
     await this.#reap();
     // If the reaper has not checked the jobs of all replicas, start a grace period in which no job's lease expires. An
     // outage may have just ended, and only the gateway that holds the leader lease can detect that.
@@ -69,9 +79,17 @@ export class Rounds {
     this.#repeat(LOOK_EVERY_MS, () => this.#look(), 0.1);
   }
 
+  /** Announces this gateway, and waits for a quiet one to do the same, so that its runners are known from the start. */
+  async #wakeQuietGateway(): Promise<void> {
+    const { store, clock } = this.parts;
+    await store.duties.seen(this.address(), clock.now());
+    const deadline = performance.now() + WAKES_WITHIN_MS;
+    while (performance.now() < deadline && (await store.duties.hasQuietLeader())) await setTimeout(WAKE_POLL_MS);
+  }
+
   #repeat(everyMs: number, work: () => Promise<void>, jitter = 0): void {
     const { clock } = this.parts;
-    const wait = everyMs * (1 - jitter * Math.random());
+    const wait = Math.round(everyMs * (1 - jitter * Math.random()));
     clock.at(clock.now() + wait, () => {
       void work().then(() => undefined);
       this.#repeat(everyMs, work, jitter);
@@ -85,9 +103,13 @@ export class Rounds {
   }
 
   async #look(): Promise<void> {
-    const { assigner, ops, watch, store, jobsInHand, runners, health, senders } = this.parts;
+    const { assigner, ops, watch, store, clock, jobsInHand, runners, health, senders } = this.parts;
     this.#noteOutage();
     await this.#unlessAway(async () => {
+      if (this.#isQuiet && !(await store.duties.isAlone(clock.now() - GATEWAY_SILENT_MS))) {
+        this.#isQuiet = false;
+        return await this.#reap();
+      }
       runners.pause(await store.fleet.paused());
       await senders.look();
       await health.look();
@@ -108,7 +130,7 @@ export class Rounds {
     this.#readPoolCredentials();
     await this.#unlessAway(async () => {
       const now = clock.now();
-      await store.duties.seen(this.address(), now);
+      const isQuiet = await this.#reportUnlessIdle(now);
       const links = runners.all.flatMap(({ welcomed }) =>
         welcomed === undefined ? [] : { key: welcomed.identity.key, link: welcomed.link },
       );
@@ -120,9 +142,10 @@ export class Rounds {
       for (const { held } of runners.held) {
         if (held.leaseEndsAt <= now) jobsInHand.left(await store.jobs.expire(held.hold.jobId, now), 'lease_lost');
       }
-      const unguardedMs = await store.duties.take('reaper', now + 2 * limits.reaperEveryMs, now);
-      // A leader lease that was vacant for long normally indicates an outage. Ignore that right after a grace period,
-      // during which the leader lease is not renewed, or each grace period would start another.
+      if (isQuiet) this.#skippedAt = now;
+      const unguardedMs = isQuiet ? 0 : await store.duties.take('reaper', now + 2 * limits.reaperEveryMs, now);
+      // A leader lease that was vacant for long normally indicates an outage. Ignore that right after a grace period or
+      // a quiet time, during which the leader lease is not renewed, or each of them would start a grace period.
       const hasWaited = now - this.#skippedAt < 2 * limits.reaperEveryMs;
       if (unguardedMs !== undefined && unguardedMs > limits.reaperEveryMs && !hasWaited) {
         // Start a grace period. The database or all gateways were down, so the runners of other replicas may not have
@@ -142,6 +165,17 @@ export class Rounds {
       if (databaseNow !== undefined) clock.follow(databaseNow);
       await this.#look();
     });
+  }
+
+  /** Writes the heartbeat, or withdraws it if nobody needs it. Returns whether this gateway is now quiet. */
+  async #reportUnlessIdle(now: number): Promise<boolean> {
+    const { store, availability } = this.parts;
+    const isSettled = this.#hasReaped && !availability.isCalm;
+    const isQuiet =
+      isSettled && !(await store.duties.hasUnfinishedJob()) && (await store.duties.isAlone(now - GATEWAY_SILENT_MS));
+    this.#isQuiet = isQuiet;
+    await (isQuiet ? store.duties.withdraw() : store.duties.seen(this.address(), now));
+    return isQuiet;
   }
 
   /** Removes old jobs in batches until none is left. Does nothing if a removal is already in progress. */

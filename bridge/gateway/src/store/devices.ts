@@ -11,18 +11,24 @@ export interface PairedDevice {
   readonly pairedAt: number;
   readonly revokedAt: number | null;
   readonly isConnected: boolean;
+  /** When its latest connection began. */
+  readonly connectedAt: number | null;
+  /** Null if it has never connected, or if its gateway crashed and left no heartbeat. */
   readonly lastSeenAt: number | null;
   readonly sharedKeyAt: number | null;
 }
 
 /**
- * If a gateway has not recorded that it is alive for this long, its devices count as disconnected. A gateway records
- * this every ten seconds.
+ * If another gateway has not recorded that it is alive for this long, its devices count as disconnected. A gateway that
+ * is not alone records this every ten seconds.
  */
 const GATEWAY_LOST_MS = 30_000;
 
 export class DeviceTable {
-  constructor(private readonly database: Database) {}
+  constructor(
+    private readonly database: Database,
+    private readonly instance: string,
+  ) {}
 
   /** Lists all devices, or only the one with `id`. Revoked devices are included. */
   async list(now: number, id: string | null = null): Promise<PairedDevice[]> {
@@ -34,7 +40,7 @@ export class DeviceTable {
        ${id === null ? '' : 'WHERE d.device_id = :id'} ORDER BY d.created_at, d.device_id`,
       id === null ? {} : { id },
     ]);
-    return rows.map((row) => pairedDevice(row, now));
+    return rows.map((row) => pairedDevice(row, this.instance, now));
   }
 
   /** Stores an invitation under the hash of its code. */
@@ -96,15 +102,15 @@ export class DeviceTable {
   }
 }
 
-function pairedDevice(row: Row, now: number): PairedDevice {
+function pairedDevice(row: Row, instance: string, now: number): PairedDevice {
   const { deviceId, name, orgId, createdAt, revokedAt, seenAt, connectedAt, gatewayInstance, gatewaySeenAt } = fromRow<
     {
       [Name in 'createdAt' | 'revokedAt' | 'seenAt' | 'connectedAt' | 'gatewaySeenAt']: number | null;
     } & { deviceId: string; name: string | null; orgId: string; gatewayInstance: string | null }
   >(row);
-  const isConnected = gatewayInstance !== null && now - (gatewaySeenAt ?? 0) < GATEWAY_LOST_MS;
+  const isConnected = gatewayInstance === instance || now - (gatewaySeenAt ?? 0) < GATEWAY_LOST_MS;
   // A crashed gateway did not record the end of its connections, so use the time at which that gateway was last seen.
-  const endedAt = gatewayInstance === null ? seenAt : (gatewaySeenAt ?? connectedAt);
+  const endedAt = gatewayInstance === null ? seenAt : gatewaySeenAt && Math.max(gatewaySeenAt, connectedAt ?? 0);
   return {
     deviceId,
     name,
@@ -112,6 +118,7 @@ function pairedDevice(row: Row, now: number): PairedDevice {
     pairedAt: createdAt ?? 0,
     revokedAt,
     isConnected,
+    connectedAt,
     lastSeenAt: isConnected ? now : endedAt,
     sharedKeyAt: row['shared_key_at'] as number | null,
   };

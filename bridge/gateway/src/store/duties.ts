@@ -2,7 +2,7 @@
  * Coordinates the replicas: records their addresses and liveness, grants leader leases (duties), and removes old rows.
  */
 import { DAY_MS } from '../core/limits.js';
-import type { Database } from './database.js';
+import type { Database, Statement } from './database.js';
 
 /** The maximum number of old jobs or sessions that one statement deletes. More would keep other writers waiting. */
 const PORTION = 250;
@@ -21,6 +21,43 @@ export class DutyTable {
       { instance: this.instance, address, now },
       'unflushed',
     ]);
+  }
+
+  /** Removes this gateway's heartbeat, because one that is not renewed would later pass for the time of a crash. */
+  async withdraw(): Promise<void> {
+    await this.database.run(['DELETE FROM gateway_instances WHERE id = :instance', { instance: this.instance }]);
+  }
+
+  /**
+   * Whether this gateway was the last leader, and no other one has reported after `since`. Only one gateway can be the
+   * last leader, so two cannot both withdraw and miss each other.
+   */
+  async isAlone(since: number): Promise<boolean> {
+    return await this.#finds(
+      `SELECT 1 AS one FROM duties WHERE gateway_instance = :instance
+         AND NOT EXISTS (SELECT 1 FROM gateway_instances WHERE id <> :instance AND seen_at > :since)`,
+      { instance: this.instance, since },
+    );
+  }
+
+  /** Whether the last leader has runners but no heartbeat. It is then quiet, or has crashed while it was quiet. */
+  async hasQuietLeader(): Promise<boolean> {
+    return await this.#finds(
+      `SELECT 1 AS one FROM duties WHERE gateway_instance NOT IN (SELECT id FROM gateway_instances)
+         AND gateway_instance IN (SELECT gateway_instance FROM runner_links)`,
+    );
+  }
+
+  async hasUnfinishedJob(): Promise<boolean> {
+    // The order makes both databases use the index of unfinished jobs, instead of a scan that hopes for an early match.
+    return await this.#finds(
+      'SELECT 1 AS one FROM runner_jobs WHERE finished_at IS NULL ORDER BY execution_id LIMIT 1',
+    );
+  }
+
+  async #finds(...query: Statement): Promise<boolean> {
+    const [rows = []] = await this.database.run(query);
+    return rows.length > 0;
   }
 
   /**
@@ -69,9 +106,10 @@ export class DutyTable {
       ['DELETE FROM senders WHERE token_hash IS NULL AND expires_at < :day', { day }],
       [
         `DELETE FROM runner_links WHERE runner_key LIKE 'pool:%' AND connected_at < :day
-           AND (gateway_instance IS NULL OR gateway_instance NOT IN (SELECT id FROM gateway_instances))
+           AND (gateway_instance IS NULL
+             OR (gateway_instance <> :instance AND gateway_instance NOT IN (SELECT id FROM gateway_instances)))
            AND runner_key NOT IN (SELECT runner_key FROM runner_pauses)`,
-        { day },
+        { day, instance: this.instance },
       ],
     );
   }

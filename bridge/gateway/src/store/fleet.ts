@@ -23,7 +23,7 @@ export interface MachineRow {
   /** JSON text, or null for a device that never connected. */
   readonly capabilities: string | null;
   readonly connectedAt: number | null;
-  /** When a device's latest connection ended. */
+  /** When a device's latest connection ended. Null if its gateway crashed, and so did not record that. */
   readonly seenAt: number | null;
   /** When the runner's gateway last reported that it is alive. */
   readonly gatewaySeenAt: number | null;
@@ -84,8 +84,8 @@ export class FleetTable {
            JOIN lanes ON lanes.id = counted.lane LEFT JOIN runner_jobs ON runner_jobs.seq = counted.first`,
       ],
       [
-        `SELECT known.runner_key, d.name, d.org_id, l.capabilities, l.connected_at, d.seen_at, i.seen_at AS gateway_seen_at,
-           p.paused_at, l.shared_key_at
+        `SELECT known.runner_key, d.name, d.org_id, l.capabilities, l.connected_at, i.seen_at AS gateway_seen_at,
+           CASE WHEN l.gateway_instance IS NULL THEN d.seen_at END AS seen_at, p.paused_at, l.shared_key_at
          FROM (SELECT runner_key, CASE WHEN runner_key LIKE 'device:%' THEN substr(runner_key, 8) END AS device
              FROM runner_links WHERE gateway_instance IS NOT NULL OR connected_at > :day
            UNION SELECT 'device:' || device_id, device_id FROM runner_devices WHERE revoked_at IS NULL) AS known

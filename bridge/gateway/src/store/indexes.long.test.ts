@@ -76,6 +76,7 @@ test.runIf(requires('postgres'))('every statement about jobs and sessions has it
     state: 'Cancelled',
   });
   await jobs.ended(['j']);
+  expect(await duties.hasUnfinishedJob()).toBe(false);
   await duties.tidy(now, 0);
   await duties.removeEnded(now - 9_000);
   await queue.depth();

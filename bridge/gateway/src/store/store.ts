@@ -42,7 +42,7 @@ export class Store {
     this.sessions = new SessionTable(database, instance);
     this.queue = new Queue(database, instance, slotsPerOrg);
     this.links = new LinkTable(database, instance);
-    this.devices = new DeviceTable(database);
+    this.devices = new DeviceTable(database, instance);
     this.senders = new SenderTable(database);
     this.duties = new DutyTable(database, instance);
     this.fleet = new FleetTable(database);

@@ -51,7 +51,9 @@ interface Device extends Readonly<Record<string, unknown>> {
   readonly connected: boolean;
   /** The reasons why the host takes no work. */
   readonly causes: readonly Cause[];
-  /** When the device was last seen. Null if it has never connected. */
+  /** When its latest connection began. Null if it has never connected. */
+  readonly connectedAt?: string | null;
+  /** When the device was last seen. Null if it has never connected, or if a gateway's crash left that time unknown. */
   readonly lastSeenAt: string | null;
   /** When two hosts were last seen using this device's key. Null unless that was within the past day. */
   readonly sharedKeyAt?: string | null;
@@ -116,9 +118,10 @@ function when(time: string | null): string {
   return time === null ? 'never' : formatMoment(new Date(time));
 }
 
-function stateOf({ revokedAt, connected, lastSeenAt, causes: [cause], quarantine }: Device): string {
+function stateOf({ revokedAt, connected, connectedAt, lastSeenAt, causes: [cause], quarantine }: Device): string {
   if (revokedAt !== null) return `revoked ${when(revokedAt)}`;
-  if (!connected) return lastSeenAt === null ? 'not connected yet' : `last seen ${when(lastSeenAt)}`;
+  if (!connected && lastSeenAt !== null) return `last seen ${when(lastSeenAt)}`;
+  if (!connected) return connectedAt ? `last seen after ${when(connectedAt)}` : 'not connected yet';
   if (cause !== undefined) return causeText(cause);
   return quarantine ? 'quarantined' : 'connected';
 }
