@@ -1,15 +1,25 @@
-/** Writes the status file atomically, with mode 0600. Readers detect a stuck bridge by the file's age. */
-import { type BridgeStatusFile, type HOST_FILES, writeHostFile } from '@reelhost/daemon/contracts/host-files';
+/**
+ * Writes the status file atomically, with mode 0600. Readers detect a stuck bridge by the file's age. A bridge without
+ * jobs leaves an unchanged file alone, so that the disk can sleep, and confirms it on a socket instead.
+ */
+import { join } from 'node:path';
+import {
+  type BridgeStatusFile,
+  HOST_FILES,
+  statusSocketOf,
+  writeHostFile,
+} from '@reelhost/daemon/contracts/host-files';
 import type { StatusView } from './core/upstream.js';
+import { fingerprintOf, openStatusSocket } from './status-socket.js';
 
 /**
- * The file is written at least this often, because its readers treat the bridge as stuck if the file
- * is older than 15 s.
+ * The file is written or checked at least this often, because its readers treat the bridge as stuck after 15 s. With a
+ * job it is always written, because the remaining lease times count from the file's time.
  */
 const REFRESH_MS = 5_000;
 
 export interface StatusFile {
-  /** Writes the file if the status has changed or `REFRESH_MS` has passed. @returns the current status */
+  /** Writes the file if the status has changed or needs a refresh. @returns the current status */
   update(): StatusView;
   /** Writes the file for the last time. */
   close(): void;
@@ -30,6 +40,12 @@ export function openStatusFile(
   let last = '';
   let shown = '';
   let writeAt = 0;
+  const path = join(file.stateDir, HOST_FILES[file.name]);
+  /** The file as this bridge wrote it. Undefined after a failed write. */
+  let written: string | undefined;
+  /** When the file was last known to be up to date. */
+  let currentAt = clock();
+  const socket = openStatusSocket(statusSocketOf(file.stateDir, file.name), () => clock() - currentAt);
   let lastError: { message: string; at: string } | null = null;
   const update = (): StatusView => {
     const at = clock();
@@ -40,8 +56,13 @@ export function openStatusFile(
       key === 'leaseLeftMs' ? undefined : value,
     );
     if (fingerprint === shown && at < writeAt) return current;
-    shown = fingerprint;
     writeAt = at + REFRESH_MS;
+    const canConfirm = rest.jobs.length === 0 && written !== undefined && socket.isReachable();
+    if (fingerprint === shown && canConfirm && fingerprintOf(path) === written) {
+      currentAt = at;
+      return current;
+    }
+    shown = fingerprint;
     const now = new Date();
     if (rest.state !== last) since = now;
     if (reason !== null && !rest.healthy) lastError = { message: reason, at: now.toISOString() };
@@ -66,7 +87,10 @@ export function openStatusFile(
     };
     try {
       writeHostFile(file.stateDir, file.name, status);
+      written = fingerprintOf(path);
+      currentAt = at;
     } catch {
+      written = undefined;
       // The disk may be full. Readers notice the failure by the age of the old file.
     }
     return current;
@@ -75,7 +99,8 @@ export function openStatusFile(
   return {
     update,
     close() {
-      writeAt = 0;
+      socket.close();
+      shown = '';
       update();
     },
   };

@@ -6,7 +6,7 @@ import { HOST_FILES } from '@reelhost/daemon/contracts/host-files';
 import { readGate } from '@reelhost/daemon/contracts/work-gate';
 import { askUp } from '../client/host/requests.js';
 import { drainRiskLines } from '../client/jobs/interruption-effects.js';
-import { readBridgeStatus } from '../client/state-dir/bridge-status.js';
+import { checkBridge, readBridgeStatus } from '../client/state-dir/bridge-status.js';
 import { isUpAlive, isUpStopping, readUpStatus } from '../client/state-dir/status-file.js';
 import { LEAVE_NOTE, writeLeavesBy, writePause } from '../client/state-dir/work-gate.js';
 import type { UpConfig } from '../config/config.js';
@@ -38,7 +38,7 @@ export async function whileDrained<T>(stateDir: string, limitSec: number, work: 
   process.once('SIGINT', interrupt);
   try {
     for (let isAnnounced = false; Date.now() < deadline; await wait(POLL_MS)) {
-      const { alive, stuck, paused, jobs, model } = await readBridgeStatus(stateDir);
+      const { alive, stuck, paused, jobs, model } = await checkBridge(stateDir);
       const relayed = model?.active ?? 0;
       if (!alive || stuck || (paused && jobs.length + relayed === 0)) break;
       const running = jobs.filter(({ ending }) => !ending).length;

@@ -13,6 +13,7 @@ import { flushFileSystems } from '@reelhost/daemon/fs/program-output';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import { INSTALL_HINT } from '@reelhost/daemon/install-hint';
 import { commandLine } from '@reelhost/protocol/internal';
+import { isUpAlive, readUpStatus } from '../client/state-dir/status-file.js';
 import { COMMAND_FILE } from '../command-file.js';
 import { readConfig, type UpConfig } from '../config/config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
@@ -58,8 +59,8 @@ export async function installService(options: { config?: string; print?: boolean
   refuseForeignFile(manager.file);
   await refuseWithoutManager(manager);
   if (await succeeds(manager.isRunning)) await stopService(manager);
-  const { up } = await readHostStatus({ stateDir: config.stateDir });
-  if (up?.alive === true && up.config !== LOCAL_HOST) {
+  const up = readUpStatus(config.stateDir);
+  if (up !== null && isUpAlive(up) && up.config !== LOCAL_HOST) {
     throw new CommandError(
       ExitCode.alreadyRunning,
       `reelhost up is already running as process ${up.pid}: stop it first`,

@@ -20,7 +20,7 @@ import { expectedExecutors, upTroubles, upWarnings } from '../client/health/part
 import { unlessInJob } from '../client/health/setup-warnings.js';
 import type { Trouble } from '../client/health/trouble.js';
 import { locateHost } from '../client/host/locate-host.js';
-import { type BridgeName, type BridgeStatus, readBridgeStatus } from '../client/state-dir/bridge-status.js';
+import { type BridgeName, type BridgeStatus, checkBridge } from '../client/state-dir/bridge-status.js';
 import { memberWarnings } from '../client/state-dir/member-view.js';
 import { readUpStatus, type UpStatus } from '../client/state-dir/status-file.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
@@ -85,10 +85,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
   const isAbsent = answer.code === 'broker_not_running' && socket !== publicSocket;
   const broker = isAbsent ? { ...answer, reason: `this host does not listen on ${publicSocket}` } : answer;
   const { stateDir, hint } = runningHost(located);
-  const [bridge, bencher] = await Promise.all([
-    readBridgeStatus(stateDir),
-    readBridgeStatus(stateDir, Date.now(), 'bencher'),
-  ]);
+  const [bridge, bencher] = await Promise.all([checkBridge(stateDir), checkBridge(stateDir, 'bencher')]);
   const up = readUp(stateDir);
   const work = readGate(stateDir);
   const pauses = readNamedPauses(stateDir);
@@ -286,8 +283,7 @@ function bridgeTroubles(part: BridgeName, bridge: BridgeStatus, up: Up): Trouble
     return [{ code: `${part}_not_running`, message: `${part}: not running`, fix }];
   }
   if (bridge.stuck) {
-    const seconds = Math.round((bridge.ageMs ?? 0) / 1_000);
-    const message = `${part}: process ${bridge.pid} runs but has not written its status for ${seconds} s`;
+    const message = `${part}: process ${bridge.pid} runs but does not report its status`;
     return [{ code: `${part}_stuck`, message, fix: 'see: reelhost logs; restart it if this persists' }];
   }
   // Skip `disk_low`, because the broker already reports low disk space as a problem.

@@ -7,7 +7,7 @@
 
 import { closeSync, constants, fstatSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { redactLine } from '@reelhost/protocol';
+import { MAX_SOCKET_PATH_BYTES, redactLine } from '@reelhost/protocol';
 import { writeWhole } from '../fs/whole-file.js';
 import { bootId } from '../platform/boot.js';
 
@@ -22,12 +22,12 @@ export interface BrokerAddressFile {
   readonly lasting?: { readonly socket: string; readonly pid: number; readonly mark: string | null };
 }
 
-/** A status file older than this means that the bridge is stuck. It equals three of the bridge's write intervals. */
+/** A bridge that has not written or confirmed its status for this long is stuck. It equals three refresh intervals. */
 export const BRIDGE_STALE_MS = 15_000;
 
 /**
- * `bridge.status.json` and `bencher.status.json`. The bridge rewrites its file at every change and at a fixed interval,
- * so an old file means that the bridge is stuck.
+ * `bridge.status.json` and `bencher.status.json`. The bridge rewrites its file at every change, and at a fixed interval
+ * while it holds a job. In between, it confirms the file on its {@link statusSocketOf | status socket}.
  */
 export interface BridgeStatusFile extends BridgeView {
   readonly schema: 'reelhost.bridge-status/1';
@@ -227,6 +227,15 @@ export const HOST_FILES = {
   /** A folder: the log of `reelhost up` and its components. */
   hostLog: 'up.logs',
 } as const;
+
+/**
+ * Returns the path of a bridge's status socket, or undefined if the state directory's path is too long for one. The
+ * bridge answers each connection with the milliseconds since it last found its status file up to date.
+ */
+export function statusSocketOf(stateDir: string, name: keyof typeof HOST_FILES): string | undefined {
+  const path = join(stateDir, HOST_FILES[name].replace('status.json', 'sock'));
+  return Buffer.byteLength(path) <= MAX_SOCKET_PATH_BYTES ? path : undefined;
+}
 
 /** The size limit of a host file. Valid ones have a few kilobytes. */
 const MAX_FILE_BYTES = 4_194_304;

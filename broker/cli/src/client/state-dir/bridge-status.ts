@@ -1,14 +1,17 @@
 /**
- * Reads the bridge's status file, and never waits for the bridge. The bridge writes it at every change and at least
- * every 5 s. If the process lives and the file is old, the bridge is stuck. If the process is gone, no bridge runs.
+ * Reads the bridge's status file. If the process is gone, no bridge runs. An idle bridge leaves the file alone, so only
+ * the bridge can say whether an old one is still valid. Only {@link checkBridge} asks it, and so may wait for it.
  */
 
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
 import {
   BRIDGE_STALE_MS,
   type BridgeJob,
   type BridgeStatusFile,
   type ModelRelayView,
   readHostFile,
+  statusSocketOf,
 } from '@reelhost/daemon/contracts/host-files';
 import { isEarlierBoot } from '@reelhost/daemon/platform/boot';
 import { isProcessAlive } from '@reelhost/daemon/platform/processes';
@@ -16,6 +19,8 @@ import { isFields, listOf, numberOf, textOf } from '../../core/json-fields.js';
 import { isOtherUsersHost } from './member-view.js';
 
 export const GATEWAY_PAUSE = "paused by the gateway's operator: it sends no jobs, and local jobs still run";
+
+const CONFIRM_WITHIN_MS = 2_000;
 
 /** A host has at most one bridge for each remote protocol. */
 export const BRIDGES = ['bridge', 'bencher'] as const;
@@ -25,9 +30,9 @@ export type BridgeName = (typeof BRIDGES)[number];
 export interface BridgeStatus {
   /** The process exists. */
   readonly alive: boolean;
-  /** The process exists, but has not written its status for 15 s. */
+  /** The process exists, but neither writes nor confirms its status. */
   readonly stuck: boolean;
-  /** The time since the bridge wrote its status. */
+  /** The time since the bridge wrote or confirmed its status. */
   readonly ageMs: number | null;
   /** Why the status file could not be read. Null if it was read, or does not exist. */
   readonly unreadable: string | null;
@@ -72,15 +77,39 @@ export interface BridgeStatus {
   readonly model?: ModelRelayView;
 }
 
+/** What the status file says by itself. */
+export type BridgeReport = Omit<BridgeStatus, 'stuck'>;
+
 /** The parsed JSON of a file of type `File`, before its values have been validated. */
 type Unread<File> = { readonly [Name in keyof File]?: unknown };
 
-/** Reads the file. A missing or broken file does not throw. */
+/** Reads the file, and determines whether the bridge is stuck. A frozen bridge delays this by two seconds. */
+export async function checkBridge(stateDir: string, name: BridgeName = 'bridge'): Promise<BridgeStatus> {
+  const isStale = ({ alive, ageMs }: BridgeReport): boolean => alive && (ageMs === null || ageMs > BRIDGE_STALE_MS);
+  let report = await readBridgeStatus(stateDir, Date.now(), name);
+  if (isStale(report)) {
+    const confirmedMs = await confirmedAgeMs(statusSocketOf(stateDir, `${name}Status`));
+    // Read the file again, because the bridge may have changed it or ended meanwhile.
+    report = await readBridgeStatus(stateDir, Date.now(), name);
+    if (isStale(report)) report = { ...report, ageMs: confirmedMs ?? report.ageMs };
+  }
+  const stuck = isStale(report);
+  return { ...report, stuck, healthy: report.healthy && !stuck };
+}
+
+/** Returns undefined if no bridge answers on the socket in time. */
+async function confirmedAgeMs(path: string | undefined): Promise<number | undefined> {
+  if (path === undefined) return undefined;
+  const reply = await text(connect({ path, signal: AbortSignal.timeout(CONFIRM_WITHIN_MS) })).catch(() => '');
+  return /^\d+\n$/.test(reply) ? Number(reply) : undefined;
+}
+
+/** Reads the file, and never waits for the bridge. A missing or broken file does not throw. */
 export async function readBridgeStatus(
   stateDir: string,
   now: number = Date.now(),
   name: BridgeName = 'bridge',
-): Promise<BridgeStatus> {
+): Promise<BridgeReport> {
   let file: Unread<BridgeStatusFile> = {};
   let unreadable: string | null = null;
   try {
@@ -98,15 +127,13 @@ export async function readBridgeStatus(
   const alive = pid !== null && state !== 'stopped' && isProcessAlive(pid) && !isEarlierBoot(file.boot);
   const updatedAt = Date.parse(textOf(file.updatedAt) ?? '');
   const ageMs = Number.isNaN(updatedAt) ? null : Math.max(0, now - updatedAt);
-  const stuck = alive && (ageMs ?? Number.POSITIVE_INFINITY) > BRIDGE_STALE_MS;
   return {
     alive,
-    stuck,
     ageMs,
     unreadable,
     pid,
     state,
-    healthy: alive && !stuck && (file.healthy === true || (file.healthy === undefined && state === 'connected')),
+    healthy: alive && (file.healthy === true || (file.healthy === undefined && state === 'connected')),
     since: textOf(file.since),
     reason: textOf(file.reason),
     fix: textOf(file.fix),
@@ -132,7 +159,7 @@ export async function readBridgeStatus(
 }
 
 /** The bridges that run. */
-export async function readLiveBridges(stateDir: string): Promise<BridgeStatus[]> {
+export async function readLiveBridges(stateDir: string): Promise<BridgeReport[]> {
   const bridges = await Promise.all(BRIDGES.map((name) => readBridgeStatus(stateDir, Date.now(), name)));
   return bridges.filter(({ alive }) => alive);
 }
@@ -143,7 +170,7 @@ export async function readRemoteJobs(stateDir: string): Promise<BridgeJob[]> {
 }
 
 /** Whether a job's lease is still valid. A lease outlasts its bridge, so the next bridge can resume the job. */
-export function isLeased({ ageMs }: BridgeStatus, { leaseLeftMs }: BridgeJob): boolean {
+export function isLeased({ ageMs }: BridgeReport, { leaseLeftMs }: BridgeJob): boolean {
   return (leaseLeftMs ?? 0) > (ageMs ?? Number.POSITIVE_INFINITY);
 }
 
