@@ -17,7 +17,7 @@ import { open } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/contracts/task-sandbox';
 import { requires } from '@reelhost/fixtures/harness';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { makeDesk, sh } from './task.test-kit.js';
 
 const SECRET = 'canary-of-the-owner';
@@ -133,11 +133,16 @@ describe.runIf(requires('bubblewrap', 'python'))('a sandbox', { timeout: 120_000
     },
   );
 
-  test.runIf(requires('root'))("shows /etc if root's state directory is in another user's private folder", async () => {
+  test.runIf(requires('root')).each([
+    ['state directory', false],
+    ['state directory and TMPDIR', true],
+  ])("shows /etc with root's %s in another user's private folder", async (_, hasTemporary) => {
     const desk = await makeDesk();
     const [other, state] = [`${desk.root}/other`, `${desk.root}/other/state`];
     mkdirSync(state, { recursive: true, mode: 0o700 });
     chownSync(other, 1234, 1234);
+    if (hasTemporary) vi.stubEnv('TMPDIR', other);
+    onTestFinished(() => void vi.unstubAllEnvs());
     const sandbox = { places: { home: desk.home, state } };
     expect(await desk.print(['cat', '/etc/passwd'], { sandbox })).toBe(readFileSync('/etc/passwd', 'utf8'));
   });

@@ -117,8 +117,9 @@ async function maskPrivateSettings(
 ): Promise<string[]> {
   const folder = process.geteuid?.() === 0 ? (await routeOf(SETTINGS_FOLDER))?.real : undefined;
   if (folder === undefined || grants.some((grant) => grant?.real === folder)) return [];
-  const parent = state !== undefined && isMountable(state) ? state : claimPrivateFolder([scratchFolder()]);
-  if (parent === undefined) throw new SandboxUnavailable(`${scratchFolder()} is not a private folder`, 'remove it');
+  const spare = isMountable(scratchFolder()) ? scratchFolder() : lastingSocketFolder();
+  const parent = state !== undefined && isMountable(state) ? state : claimPrivateFolder([spare]);
+  if (parent === undefined) throw new SandboxUnavailable(`${spare} is not a private folder`, 'remove it');
   const copy = new PublicCopy(folder, `${parent}/sandbox`);
   layout.mount({ path: folder, kind: 'shown', words: ['--ro-bind', copy.path, folder], copy: copy.path });
   const hidden = copy.update().filter(({ real }) => layout.mountOf(real)?.path === folder);
