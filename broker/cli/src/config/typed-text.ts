@@ -9,9 +9,13 @@
 const QUOTED_OR_ODD =
   /"(?:\\.|[^"\\\n])*"?|'[^'\n]*'?|#.*|[\u00a0\u2007\u202f\u3000]|[\u201c-\u201f]([^\u201c-\u201f\n]*)[\u201c-\u201f]/g;
 
-/** Repairs the line endings, spaces, quotes and code fences of a pasted text. Line numbers stay the same. */
+/**
+ * Repairs the line endings, spaces, quotes and code fences of a pasted text. Line numbers stay the same. A byte order
+ * mark is removed, because it becomes invalid once `join` writes a line above it.
+ */
 export function asMeant(text: string): string {
   return text
+    .replace(/^\ufeff/, '')
     .replace(/\r\n?/g, '\n')
     .replace(/^```.*$/gm, '')
     .replace(QUOTED_OR_ODD, (found, inner: string | undefined) => {
