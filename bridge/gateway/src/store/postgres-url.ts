@@ -85,9 +85,13 @@ export function parameterProblem(url: string, { host, ssl }: pg.Client): string 
     if (OBEYED.includes(name) || HARMLESS.includes(name) || Object.hasOwn(PROTECTIONS, name)) continue;
     return `the gateway would ignore the parameter "${name}" of the URL; correct or remove it`;
   }
+  // The types of `pg` say boolean, but this is a boolean or the options of TLS.
+  const tls = ssl as unknown as ConnectionOptions;
   const isEncrypted = Boolean(ssl);
-  // The types of `pg` say boolean, but this is `true` or the options of TLS.
-  const isVerified = isEncrypted && (ssl as unknown as ConnectionOptions).rejectUnauthorized !== false;
+  const isVerified = isEncrypted && tls.rejectUnauthorized !== false;
+  if (isEncrypted && /^(?:-----BEGIN |Proc-Type: 4,)ENCRYPTED/m.test(String(tls.key))) {
+    return 'the gateway cannot use an encrypted sslkey, even with sslpassword; decrypt it with "openssl pkey"';
+  }
   const isSocket = host.startsWith('/');
   const isTlsOff = !isEncrypted && (isSocket || namesTlsMode(url));
   // As in libpq, the variables about TLS mean nothing without it, and PGREQUIREPEER means nothing over TCP.
