@@ -41,6 +41,7 @@ export function doing({ state, op, stage }: Doing): string {
   if (state === 'offered') return 'starting';
   if (state === 'stopping') return 'stopping';
   if (state === 'away') return 'runner offline';
+  if (state === 'lost') return 'lease lost, about to end';
   if (op === null && stage === null) return 'idle';
   return op === null || stage === null || op === stage ? (op ?? stage ?? '') : `${op}: ${stage}`;
 }

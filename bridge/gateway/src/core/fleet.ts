@@ -39,8 +39,11 @@ export type MachineState = 'online' | 'paused' | 'draining' | 'quarantined' | 'a
 
 /** A runner's current activity for one job. */
 export interface Doing {
-  /** `away` means that the runner is disconnected. It may resume the job until the lease expires. */
-  readonly state: 'offered' | 'running' | 'stopping' | 'away';
+  /**
+   * `away` means that the runner is disconnected. It may resume the job until the lease expires. `lost` means that the
+   * runner is connected but no longer holds the job, which the gateway has not ended yet.
+   */
+  readonly state: 'offered' | 'running' | 'stopping' | 'away' | 'lost';
   /** The running op. Only the gateway to which the runner is connected knows its name. */
   readonly op: string | null;
   readonly stage: string | null;

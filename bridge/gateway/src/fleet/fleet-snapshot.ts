@@ -194,19 +194,19 @@ function workOf(row: HeldRow, machine: string, isHere: boolean, live: JobNow | u
     orgId,
     executionId,
     machine,
-    state: !isHere
-      ? 'away'
-      : row.cancelDeadline !== null
-        ? 'stopping'
-        : row.state === 'Running'
-          ? 'running'
-          : 'offered',
+    state: isHere ? stateOf(row) : 'away',
     startedAt: time(row.startedAt),
     op: live?.op == null ? null : short(live.op, NAME_LENGTH),
     stage: typeof stage === 'string' ? short(stage, NAME_LENGTH) : null,
     percent: typeof percent === 'number' ? Math.max(0, Math.min(100, percent)) : null,
     detail: typeof detail === 'string' ? short(detail, TEXT_LENGTH) : null,
   };
+}
+
+function stateOf({ isLost, cancelDeadline, state }: HeldRow): Work['state'] {
+  if (isLost === 1) return 'lost';
+  if (cancelDeadline !== null) return 'stopping';
+  return state === 'Running' ? 'running' : 'offered';
 }
 
 function failureOf(row: FailedRow, machine: string | null): Recorded {

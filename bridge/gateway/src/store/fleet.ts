@@ -41,7 +41,11 @@ export type HeldRow = Pick<
   Job,
   'id' | 'name' | 'sender' | 'jobType' | 'orgId' | 'executionId' | 'state' | 'startedAt' | 'cancelDeadline' | 'progress'
 > &
-  OfTask & { readonly runnerKey: string };
+  OfTask & {
+    readonly runnerKey: string;
+    /** 1 if the lease is over, or the runner has connected again without the job. */
+    readonly isLost?: number | null;
+  };
 
 export type FailedRow = Pick<
   Job,
@@ -100,8 +104,10 @@ export class FleetTable {
       // all jobs in order.
       [
         `SELECT id, ${LISTED_NAME} AS name, sender, job_type, org_id, execution_id, runner_key, state, started_at, cancel_deadline, progress,
-           ${LANE_NEEDS}
+           ${LANE_NEEDS}, CASE WHEN lease_expires_at <= :now
+             OR link < (SELECT link FROM runner_links l WHERE l.runner_key = runner_jobs.runner_key) THEN 1 END AS is_lost
          FROM runner_jobs WHERE state IN ${HELD} ORDER BY seq + 0 LIMIT ${MOST_HELD}`,
+        { now },
       ],
       [
         `SELECT id, ${LISTED_NAME} AS name, sender, job_type, org_id, execution_id, runner_key, finished_at, state, failure, ${LANE_NEEDS}
