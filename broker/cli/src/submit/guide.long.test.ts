@@ -206,7 +206,9 @@ it.runIf(isPossible)(
     await user.ok('wait', id);
     expect(user.streams('library/talk.mp4')).toMatch(/^h264,36,30\naac,\d+$/);
     expect(user.checksums('library')).toEqual(user.checksums('by-hand/library'));
-    expect(user.checksums('work')).toEqual(user.checksums('by-hand/work'));
+    // After a kill, nothing tells the task's own half-made file from a user's correction, so the watch keeps a copy.
+    const results = user.checksums('work').filter((line) => !line.includes('./.reelhost-kept-'));
+    expect(results).toEqual(user.checksums('by-hand/work'));
     await user.calls(...gpu, 'text', 'text', 'upload', 'upload');
     expect(user.stamps()).toEqual(stamps);
     expect(await user.onlyJob()).toMatchObject({ id, state: 'done' });
