@@ -23,6 +23,7 @@ import { locateHost } from '../client/host/locate-host.js';
 import { type BridgeName, type BridgeStatus, checkBridge } from '../client/state-dir/bridge-status.js';
 import { memberWarnings } from '../client/state-dir/member-view.js';
 import { readUpStatus, type UpStatus } from '../client/state-dir/status-file.js';
+import { readWatches, type WatchStatus } from '../client/state-dir/watch-status.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { fieldsOf, isFields, numberOf, textOf } from '../core/json-fields.js';
 import { formatBytes } from '../terminal/amounts.js';
@@ -31,6 +32,7 @@ import { type OfferStatus, offerWarnings, readOffers } from './offers.js';
 import { readSharing, type Sharing } from './sharing.js';
 import { readSourceCache, type SourceCacheStatus, sourceCacheWarnings } from './source-cache.js';
 import { stuckTroubles } from './stuck-work.js';
+import { watchTroubles } from './watches.js';
 
 /** The status of the whole host, which `status --json` prints unchanged. */
 export interface HostStatus extends Sharing {
@@ -51,6 +53,8 @@ export interface HostStatus extends Sharing {
   readonly work: WorkGate;
   /** The tasks, executors and queues that are paused by name. */
   readonly pauses: readonly NamedPause[];
+  /** The running watches, including those that were started by hand. */
+  readonly watches: readonly WatchStatus[];
   /** The tasks with `offer`. */
   readonly offers: readonly OfferStatus[];
   /** The rules of `[guest]`; null without any. */
@@ -89,12 +93,14 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
   const up = readUp(stateDir);
   const work = readGate(stateDir);
   const pauses = readNamedPauses(stateDir);
+  const watches = readWatches(stateDir);
   const found = [
     ...brokerTroubles(broker, up, work, pauses),
     ...bridgeTroubles('bridge', bridge, up),
     ...bridgeTroubles('bencher', bencher, up),
     ...(up?.alive === true ? upTroubles(up, broker) : []),
     ...stuckTroubles(broker, up?.alive === true ? up.parts : []),
+    ...watchTroubles(watches),
   ];
   const runs = broker.code !== 'broker_not_running' || bridge.alive || bencher.alive || up?.alive === true;
   const start = runs ? undefined : serviceStart(located);
@@ -130,6 +136,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     stateDir,
     work,
     pauses,
+    watches,
     guest,
     sourceCache,
     offers,

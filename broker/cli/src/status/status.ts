@@ -5,24 +5,23 @@ import { type PauseTarget, pausesExecutor } from '@reelhost/daemon/contracts/pau
 import type { ExecutorStatus } from '../client/health/broker-status.js';
 import { BRIDGES, type BridgeName, type BridgeStatus, GATEWAY_PAUSE } from '../client/state-dir/bridge-status.js';
 import { describePause } from '../client/state-dir/named-pauses.js';
-import type { UpPartStatus } from '../client/state-dir/status-file.js';
 import { describeGate } from '../client/state-dir/work-gate.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { COMMAND_PARTS, OFFER_PARTS } from '../config/part.js';
-import { shortName } from '../config/part-names.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { listOf } from '../core/json-fields.js';
 import { ExitCode } from '../exit-codes.js';
 import { count, formatDuration } from '../terminal/amounts.js';
 import { LiveScreen } from '../terminal/live-screen.js';
 import { progressText } from '../terminal/progress-text.js';
-import { type Colors, canRedraw, colorsFor, plain, print, printJson } from '../terminal/terminal.js';
+import { type Colors, canRedraw, colorsFor, print, printJson } from '../terminal/terminal.js';
 import { type HostStatus, readHostStatus } from './host-status.js';
 import { jobLines } from './job-lines.js';
 import { modelLines } from './model-relay.js';
 import { describeOffer } from './offers.js';
 import { type EncodeNames, readEncodeNames, sharingLines } from './sharing.js';
 import { sourceCacheLines } from './source-cache.js';
+import { watchLines } from './watches.js';
 
 const WATCH_EVERY_MS = 1_000;
 const NO_ENCODER = 'no encoder works';
@@ -128,8 +127,8 @@ function describe(found: HostStatus, names: EncodeNames, colors: Colors): string
     );
     for (const line of isolation) lines.push(`          ${line}`);
   }
+  lines.push(...watchLines(up?.alive === true ? up.parts : [], found.watches, colors));
   if (up?.alive === true) {
-    lines.push(...watchLines(up.parts, colors));
     const restarts = up.parts.filter((part) => part.restarts > 0).map((part) => `${part.name} ${part.restarts}×`);
     lines.push(
       '',
@@ -153,13 +152,6 @@ function loadOf({ name, standby, inFlight, maxConcurrency }: ExecutorStatus, pau
   if (standby === undefined) return `${inFlight} of ${maxConcurrency} busy${isPaused ? ', paused' : ''}`;
   if (standby === 'starting') return 'starting';
   return isPaused ? 'paused' : 'standby, starts with its next job';
-}
-
-/** Lists the running watches. A crashed watch appears among the problems at the top instead. */
-function watchLines(parts: readonly UpPartStatus[], colors: Colors): string[] {
-  return parts
-    .filter(({ name, phase }) => name.startsWith('watch ') && phase === 'running')
-    .map(({ name, folder }) => `${colors.bold('watch')}     ${shortName(name)}${folder ? `, ${plain(folder)}` : ''}`);
 }
 
 function bridgeLines(name: BridgeName, host: HostStatus, colors: Colors): string[] {

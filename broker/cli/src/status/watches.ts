@@ -1,4 +1,5 @@
 /** Describes the watches for `status` and `health`. */
+import { basename } from 'node:path';
 import type { Trouble } from '../client/health/trouble.js';
 import type { UpPartStatus } from '../client/state-dir/status-file.js';
 import type { WatchStatus } from '../client/state-dir/watch-status.js';
@@ -14,7 +15,7 @@ export function watchTroubles(watches: readonly WatchStatus[]): Trouble[] {
     .filter(({ isDiskFault, further }) => isDiskFault && further > 0)
     .map(({ folder, left, reason }) => ({
       code: WATCH_HELD,
-      message: plain(`the watch of ${folder} cannot work, with ${count(left, 'file')} left: ${reason}`),
+      message: plain(`watch ${basename(folder)} has ${count(left, 'file')} left: ${reason}`),
       fix: 'restore the folder or free some space; the watch tries again by itself',
     }));
 }

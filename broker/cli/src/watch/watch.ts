@@ -90,8 +90,6 @@ class Watcher {
   #heldUntil = 0;
   /** Why all files wait, until `#heldUntil`. */
   #held: Delay | undefined;
-  /** Why each file's job is still queued, by the file's name. */
-  readonly #queued = new Map<string, string>();
   #isOutMissing = false;
   #isStopped = false;
   readonly #stopping = new AbortController();
@@ -183,9 +181,7 @@ class Watcher {
   }
 
   #publish(): void {
-    const resting = this.#backlog.resting;
-    const [reason] = this.#queued.values();
-    const delays = [this.#held, ...resting, reason === undefined ? undefined : { reason, isDiskFault: false }];
+    const delays = [this.#held, ...this.#backlog.resting];
     const delay = delays.find((each) => each?.isDiskFault) ?? delays.find(Boolean);
     this.left.publish(this.setup.folder, this.#running.size, delay);
   }
@@ -305,7 +301,6 @@ class Watcher {
   #occupySlot(name: string, work: Promise<unknown>): void {
     const ended = work.finally(() => {
       this.#running.delete(name);
-      this.#queued.delete(name);
       this.setup.reporter.forget(name);
       this.#wake();
     });
@@ -345,8 +340,6 @@ class Watcher {
   async #outcomeOf(client: BrokerClient, job: JobHandle, file: string): Promise<JobOutcome | undefined> {
     const { reporter } = this.setup;
     const shown = followProgress(job, ({ stage, percent, detail, ...fields }) => {
-      if (stage === 'waiting' && detail !== undefined) this.#queued.set(file, withShortIds(detail));
-      else this.#queued.delete(file);
       if (stage === 'waiting' && detail !== undefined && reporter.isNews(file, withoutFigures(detail)))
         reporter.report({ event: 'waiting', file, job: job.jobId, reason: withShortIds(detail) });
       reporter.progress(file, percent, detail, fields);

@@ -1,0 +1,157 @@
+/** What `status`, `health`, the notices and the filters say about the files that a watch has left. */
+import { execFileSync } from 'node:child_process';
+import { closeSync, mkdirSync, openSync, readdirSync, renameSync, statSync, symlinkSync, writeSync } from 'node:fs';
+import { join } from 'node:path';
+import { requires } from '@reelhost/fixtures/harness';
+import { describe, expect } from 'vitest';
+import { notices, submit, table, test } from '../../tests/notified-owner.js';
+import { eventually, type Owner } from '../../tests/owner.js';
+
+const SCRIPT = 'grep -q good "$0" && basename "$0" >> ~/runs';
+const TASK = `[[task]]\nname = "note"\ncommand = ["sh", "-c", '${SCRIPT}', "{file}"]\noutputs = []\n`;
+const WATCH = `[[watch]]\nfolder = "~/in"\ntask = "note"\nargs = { file = "{in}" }\nsettle_sec = 1\n`;
+const HOST = table(['idle', 'unhealthy']) + TASK;
+
+const states = (owner: Owner) => notices(owner).map((line) => line.split('|')[0]);
+const move = ({ dir }: Owner, from: string, to: string) => renameSync(join(dir, from), join(dir, to));
+const untilWatch = (owner: Owner, facts: object) =>
+  eventually(async () => expect((await owner.status()).watches).toMatchObject([facts]));
+const codes = async (owner: Owner) => (await owner.status()).troubles.map(({ code }) => code);
+
+/** Pauses the host, so that its watch has one queued job and two further files. */
+async function addThreeFiles(owner: Owner) {
+  await owner.ok('pause');
+  for (const name of ['a', 'b', 'c']) owner.write(`in/${name}`, 'good');
+  await untilWatch(owner, { left: 3, further: 2 });
+}
+
+test('a pause, files that do not count and an absent card leave the host healthy', async ({ owner, time }) => {
+  owner.write('in/bad', 'fails');
+  owner.write('in/empty');
+  symlinkSync('bad', join(owner.dir, 'in/link'));
+  const upload = openSync(join(owner.dir, 'in/upload'), 'w');
+  writeSync(upload, 'good');
+  await owner.up(HOST + WATCH);
+  await eventually(async () => expect(await owner.ok('jobs', '--failed')).toContain('bad'));
+  await addThreeFiles(owner);
+  await time.pass(75_000);
+  expect(notices(owner)).toEqual([]);
+  expect(await owner.ok('health')).toBe('ok');
+  expect(await owner.ok('status')).toMatch(/^work +paused.*^watch +in, \S+\/in, 3 files left$/ms);
+
+  const further = `the watch of ${owner.dir}/in has 2 further files without a job, which this command cannot see yet`;
+  const says = async (...words: string[]) => (await owner.run(...words)).err.includes(further);
+  expect(await says('wait', '--all', '--timeout', '1s')).toBe(true);
+  expect(await says('priority', '5', '--task', 'note')).toBe(true);
+  expect(await says('cancel', '--find', 'no such name')).toBe(true);
+  expect(await says('cancel', '--task', 'command')).toBe(false);
+  expect(await says('cancel', '--queue', 'other')).toBe(false);
+  expect(await says('wait', '--failed')).toBe(false);
+
+  await owner.ok('resume');
+  await time.untilNotices(1);
+  expect(notices(owner)).toEqual([expect.stringMatching(/^idle\|\w+\|4 jobs: 3 done, 1 failed$/)]);
+
+  move(owner, 'in', 'card');
+  closeSync(upload);
+  await untilWatch(owner, { left: 0, reason: `${owner.dir}/in no longer exists` });
+  const folder = join(owner.places.stateDir, 'watch-status');
+  const written = () => readdirSync(folder).map((name) => statSync(join(folder, name)).mtimeMs);
+  const before = written();
+  await submit(owner, '--', 'true');
+  await time.pass(75_000);
+  expect(states(owner)).toEqual(['idle', 'idle']);
+  expect(await owner.ok('status')).toContain('/in no longer exists');
+  expect(written()).toEqual(before);
+});
+
+test('files that have gone with their folder stay left, also after a restart', async ({ owner, time }) => {
+  mkdirSync(join(owner.dir, 'in'));
+  await owner.up(HOST + WATCH);
+  await addThreeFiles(owner);
+  move(owner, 'in', 'away');
+  await owner.ok('resume');
+  await untilWatch(owner, { left: 2, further: 2, isDiskFault: true });
+  await time.untilNotices(1);
+  const problem = `watch in has 2 files left: ${owner.dir}/in no longer exists`;
+  expect(notices(owner)).toEqual([`unhealthy|host|${problem}`]);
+  expect(await owner.run('health')).toMatchObject({ code: 4, out: `${problem}\n` });
+  expect(await owner.ok('health', '--live')).toBe('ok');
+
+  await owner.ok('stop', '--wait');
+  expect((await owner.status()).watches).toEqual([]);
+  // The longer settle time stands for a share, whose files count as still being written for a minute.
+  await owner.up(table(['idle']) + TASK + WATCH.replace('settle_sec = 1', 'settle_sec = 60'));
+  await untilWatch(owner, { left: 2, isDiskFault: true });
+  expect(await codes(owner)).toContain('watch_held');
+  for (const name of ['b', 'c']) owner.write(`away/${name}`, 'good');
+  move(owner, 'away', 'in');
+  await time.untilNotices(2);
+  expect([notices(owner)[1], owner.runs()]).toEqual([expect.stringMatching(/^idle.*2 done, 1 failed$/), ['b', 'c']]);
+  expect(await codes(owner)).toEqual([]);
+});
+
+test('files that arrive while the output folder is missing are left, at the start and later', async ({ owner }) => {
+  mkdirSync(join(owner.dir, 'in'));
+  await owner.up(`${HOST + WATCH}out = "~/disk/out"\n`);
+  for (const name of ['a', 'b']) {
+    await untilWatch(owner, { left: 0, isDiskFault: true });
+    expect(await codes(owner)).not.toContain('watch_held');
+    owner.write(`in/${name}`, 'good');
+    await untilWatch(owner, { left: 1, reason: expect.stringContaining('disk/out') });
+    expect(await codes(owner)).toContain('watch_held');
+    mkdirSync(join(owner.dir, 'disk/out'), { recursive: true });
+    await untilWatch(owner, { left: 0, reason: null });
+    move(owner, 'disk', `disk-${name}`);
+  }
+  expect(owner.runs()).toEqual(['a', 'b']);
+});
+
+test('a watch that was started by hand counts until it is killed, and is not idle before', async ({ owner }) => {
+  await owner.up(HOST);
+  await owner.ok('pause');
+  for (const name of ['a', 'b', 'c']) owner.write(`in/${name}`, 'good');
+  const watch = owner.start('watch', 'in', '--task', 'note', '--settle', '50ms');
+  await untilWatch(owner, { left: 3, further: 2 });
+  owner.remove('in/c');
+  await untilWatch(owner, { left: 2, further: 1 });
+  expect(await owner.ok('status')).toContain(`watch     process ${watch.child.pid}, ${owner.dir}/in, 2 files left`);
+  watch.child.kill('SIGKILL');
+  expect((await watch.ended).out).not.toContain('"idle"');
+  expect((await owner.status()).watches).toEqual([]);
+});
+
+describe.runIf(requires('linux', 'root', 'mount', 'system-ffmpeg'))('on a disk of its own', () => {
+  async function withDisk(owner: Owner, name: string, size: string, use: (path: string) => Promise<void>) {
+    const path = join(owner.dir, name);
+    mkdirSync(path);
+    execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${size},mode=700`, 'small', path]);
+    await use(path).finally(() => owner.spawn('umount', '--lazy', path).ended);
+  }
+
+  test('an empty mount point holds the files back, until a file is put into it', async ({ owner }) => {
+    await withDisk(owner, 'in', '1m', () => owner.up(HOST + WATCH).then(() => addThreeFiles(owner)));
+    await untilWatch(owner, { left: 3, reason: expect.stringContaining(`nothing is mounted on ${owner.dir}/in`) });
+    await owner.ok('resume');
+    await untilWatch(owner, { left: 2, further: 2 });
+    expect(await codes(owner)).toEqual(['watch_held']);
+    owner.write('in/.unused');
+    await untilWatch(owner, { left: 0, reason: null });
+  });
+
+  test('a full disk is unhealthy, also while its file waits for an hour', async ({ owner, time }) => {
+    mkdirSync(join(owner.dir, 'in'));
+    execFileSync('ffmpeg', ['-v', 'error', '-f', 'lavfi', '-i', 'sine=d=10', join(owner.dir, 'in/a.wav')]);
+    const watch = '[[watch]]\nfolder = "~/in"\nout = "~/out"\ncommand = ["-i", "{in}", "{out}.wav"]\nsettle_sec = 1\n';
+    await withDisk(owner, 'out', '100k', async () => {
+      const up = await owner.up(`${HOST}[[executor]]\nname = "ffmpeg"\n${watch}`);
+      await time.during(up.says('retrying in an hour'));
+      await time.pass(35_000);
+      expect(notices(owner)).toEqual([expect.stringMatching(/^unhealthy.*1 file left: .*(is full|no space)/)]);
+      expect(await codes(owner)).toEqual(['watch_held']);
+      owner.remove('in/a.wav');
+      await time.untilNotices(2);
+      expect([states(owner), await codes(owner)]).toEqual([['unhealthy', 'idle'], []]);
+    });
+  });
+});
