@@ -49,7 +49,7 @@ export async function revoke({ store, clock, jobsInHand }: DevicesParts, id: str
 
 function deviceView(device: PairedDevice, { quarantines }: Health, machine?: Machine): object {
   const { causes = [], tasks = [] } = (device.revokedAt === null && machine) || {};
-  const { deviceId, name, orgId, pairedAt, revokedAt, isConnected, lastSeenAt, sharedKeyAt } = device;
+  const { deviceId, name, orgId, pairedAt, revokedAt, isConnected, connectedAt, lastSeenAt, sharedKeyAt } = device;
   return {
     deviceId,
     name,
@@ -59,6 +59,7 @@ function deviceView(device: PairedDevice, { quarantines }: Health, machine?: Mac
     connected: isConnected && revokedAt === null,
     causes,
     tasks,
+    connectedAt: time(connectedAt),
     lastSeenAt: time(lastSeenAt),
     sharedKeyAt: time(sharedKeyAt),
     quarantine: quarantineView(quarantines.get(`device:${deviceId}`)),
