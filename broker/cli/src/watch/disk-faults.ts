@@ -4,6 +4,13 @@ import { fullDiskCode } from '@reelhost/protocol/internal';
 import { CommandError } from '../exit-codes.js';
 import { UnrecordedJobError } from './memory.js';
 
+/** Why files wait. */
+export interface Delay {
+  readonly reason: string;
+  /** Whether the cause is a missing folder, or a full or failing disk. */
+  readonly isDiskFault: boolean;
+}
+
 /** The error codes of jobs and of the broker. */
 const CODES: readonly unknown[] = ['disk_full', 'disk_unavailable', 'output_folder'];
 

@@ -9,17 +9,11 @@ import { liesOnMount } from '@reelhost/daemon/platform/mounts';
 import { readWatchStatus, sweepWatchStatuses, writeWatchStatus } from '../client/state-dir/watch-status.js';
 import { runningHost } from '../config/paths.js';
 import type { Work } from './backlog.js';
+import type { Delay } from './disk-faults.js';
 import type { Feed } from './feed.js';
 import { digest } from './identity.js';
 import { isEmptyFolder, mountPoints } from './out-mount.js';
 import type { WatchOptions } from './setup.js';
-
-/** Why files wait. */
-export interface Delay {
-  readonly reason: string;
-  /** Whether the cause is a missing folder, or a full or failing disk. */
-  readonly isDiskFault: boolean;
-}
 
 /** How long files that have come back may take to count again, beyond `--settle`. It exceeds a share's settle time. */
 const RETURN_MS = 120_000;
