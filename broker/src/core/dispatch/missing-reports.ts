@@ -3,6 +3,10 @@
  * `reelhost.1`. Tay's Python client sends no report after some errors of a task, and to the broker that looks like a
  * task that still runs. Only the host's owner can end such a wait, by restarting the executor. This file changes no
  * state.
+ *
+ * That client never reports a `BaseException` that is no `Exception`, an exception whose text cannot be encoded, or,
+ * before Python 3.12, a synchronous task's `StopIteration`. Nor does it report a failed `async` task that is cancelled
+ * while its report waits behind large requests.
  */
 import type { WaitingView } from '@reelhost/protocol';
 import type { Execution } from '../model/execution.js';
