@@ -430,16 +430,22 @@ test("the defaults are the protocol's constants, and lie within their ranges", (
   for (const { value, min, max } of Object.values(LIMITS)) expect(value >= min && value <= max).toBe(true);
 });
 
-test('docs/reference/limits.md lists every limit as it is', () => {
-  const page = readFileSync(new URL('../../docs/reference/limits.md', import.meta.url), 'utf8');
-  const section = page.split('## Broker\n')[1]?.split('\n## ')[0] ?? '';
-  const rows = section.split('\n').filter((line) => line.startsWith('| `'));
+test('limits.md and local-protocol.md together list every limit once, as it is', () => {
+  const rows = Object.entries({ limits: 'Broker', 'local-protocol': 'Limits that you can set' }).flatMap(
+    ([name, heading]) => {
+      const page = readFileSync(new URL(`../../docs/reference/${name}.md`, import.meta.url), 'utf8');
+      const section = page.split(`## ${heading}\n`)[1]?.split('\n## ')[0] ?? '';
+      return section.split('\n').filter((line) => line.startsWith('| `'));
+    },
+  );
   const number = (value: number): string => value.toLocaleString('en-US');
-  expect(rows).toEqual(
-    [...LIMIT_KEYS].map(([name, key]) => {
-      const { value, min, max, unit, over, meaning } = LIMITS[key];
-      const counted = unit === 'count' ? '' : unit;
-      return `| \`${name}\` | ${number(value)} | ${number(min)} … ${number(max)} | ${counted} | ${meaning} | ${over} |`;
-    }),
+  expect(rows.sort()).toEqual(
+    [...LIMIT_KEYS]
+      .map(([name, key]) => {
+        const { value, min, max, unit, over, meaning } = LIMITS[key];
+        const counted = unit === 'count' ? '' : unit;
+        return `| \`${name}\` | ${number(value)} | ${number(min)} … ${number(max)} | ${counted} | ${meaning} | ${over} |`;
+      })
+      .sort(),
   );
 });

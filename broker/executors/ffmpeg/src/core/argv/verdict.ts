@@ -4,7 +4,7 @@
  */
 
 /**
- * The reason for a refusal. `rule` is a stable name (docs/reference/argv-validator.md). `message` says what is wrong
+ * The reason for a refusal. `rule` is a stable name (see README.md in this folder). `message` says what is wrong
  * and how to fix it.
  */
 export type Problem = {
