@@ -178,6 +178,17 @@ describe.runIf(requires('linux'))('where no lease answers', () => {
     expect(await poll()).toBeUndefined();
   });
 
+  it('begins no file that was opened during a long job, just after a search for a stalled upload', async () => {
+    const { backlog } = watch(3);
+    hold('002.txt');
+    const first = backlog.attemptAt((await backlog.next(NONE, 1)).ready[0]);
+    vi.advanceTimersByTime(600_000);
+    await backlog.next(new Set([first.name]), 0);
+    hold('001.txt');
+    backlog.record(first, 'job', { state: 'completed', result: null, resultJson: 'null' });
+    expect(await backlog.next(NONE, 1)).toMatchObject({ ready: [], growing: 2 });
+  });
+
   it('begins no file that has arrived with its writer just after a search', async () => {
     const { backlog } = watch(1);
     expect((await backlog.next(NONE, 2)).ready).toHaveLength(1);

@@ -381,6 +381,7 @@ export class Backlog {
     if (this.keeping !== undefined && (outcome.state === 'completed' || !this.setup.feed.overwrites))
       for (const id of jobsOf(memo)) new WatchedJob(this.#stateDir, id).remove();
     this.#dropIfSettled(memo.name);
+    this.#search.noteJob(Date.now() - (memo.begunAt ?? 0));
   }
 
   #dropIfSettled(name: string): void {

@@ -34,6 +34,11 @@ export class ProcSearch {
     this.#expiresAt = Number.NEGATIVE_INFINITY;
   }
 
+  /** Call this at the end of each job. A search for another file may have run just before the end of a long one. */
+  noteJob(durationMs: number): void {
+    if (durationMs > MAX_SEARCH_AGE_MS) this.forget();
+  }
+
   descriptors(): readonly WriteDescriptor[] {
     const startedAt = performance.now();
     if (startedAt < this.#expiresAt) return this.#found;
