@@ -41,6 +41,8 @@ interface Plan {
   readonly files: readonly WatchedFile[];
   /** Those of `files` that equal both a done record and a failed or unfinished one. */
   readonly doubtful: readonly WatchedFile[];
+  /** Those of `files` that no record shows as done, and whose encode would get the same name as another file's. */
+  readonly namesakes: ReadonlySet<WatchedFile>;
   /** The files whose record shows a failed or unfinished job. */
   readonly skipped: readonly WatchedFile[];
   /** The files that equal a failed or unfinished record of another watch, and no done one. */
@@ -116,8 +118,14 @@ async function planOf(setup: Setup, earlier: EarlierRecords, isDryRun: boolean):
   const folders = scan.skipped.filter(({ reason }) => reason === NEEDS_SUBFOLDERS);
   const results = new ResultNames(setup.out);
   const findMissing = setup.feed.template && (await missingOutputs(setup.feed.template, setup.out));
-  const { excluded } = scan;
-  return { setup, records, results, findMissing, files, doubtful, skipped, unfinished, unreadable, folders, excluded };
+  const stems = new Map<string, number>();
+  for (const { name } of setup.feed.template ? scan.files : [])
+    stems.set(stemOf(name), (stems.get(stemOf(name)) ?? 0) + 1);
+  const namesakes = new Set(
+    files.filter((file) => (stems.get(stemOf(file.name)) ?? 0) > 1 && earlier.outcomeOf(file) === 'none'),
+  );
+  const lists = { files, doubtful, namesakes, skipped, unfinished, unreadable, folders, excluded: scan.excluded };
+  return { setup, records, results, findMissing, ...lists };
 }
 
 /** Includes the files of the other tasks with this output folder, because they compete for the same names. */
@@ -163,14 +171,18 @@ function mark(plan: Plan, dryRun: boolean, taskWarning: string | undefined): voi
   reporter.report({ event: 'marked', folder, out, command: feed.title, ...counts, dryRun });
 }
 
-function missingResultWarning(file: WatchedFile, { setup, records, results, findMissing }: Plan): string | undefined {
+function missingResultWarning(file: WatchedFile, plan: Plan): string | undefined {
+  const { setup, records, results, findMissing, namesakes } = plan;
   const { name, path } = file;
   const warning = (detail: string): string =>
     `warning: ${name} has no result in ${setup.out}${detail}; once it is marked, it gets a job only if you save or touch it`;
   const missing = findMissing?.(file);
-  if (missing !== undefined) return missing.length === 0 ? undefined : warning(` named ${missing.join(' or ')}`);
+  if (missing?.length) return warning(` named ${missing.join(' or ')}`);
   const outName = records.outNames?.outOf(path) ?? stemOf(name);
-  if (results.has(outName)) return undefined;
+  if (missing !== undefined || results.has(outName)) {
+    const doubt = `its result may be that of another file named ${outName}.*; if it needs a job, touch it`;
+    return namesakes.has(file) ? `warning: ${name} is marked, although ${doubt}` : undefined;
+  }
   const isInDoubt = outName !== stemOf(name) && (results.has(stemOf(name)) || longerResults(name, results).length > 0);
   return isInDoubt
     ? `warning: ${name} has no result under its {out}, ${outName}; those with a similar name may be another file's, and stay`
