@@ -69,23 +69,30 @@ test('a host that was invited again after its revocation keeps its access', asyn
   expect((await active())[0]).toEqual(['back']);
 });
 
-test('the code of a revoked host and a withdrawn invitation stay useless, and open invitations stay open', async () => {
-  await live(async ({ devices, inviteSender }) => {
-    for (const code of ['used', 'open']) await devices.invite(code, 'o', LATE);
-    for (const id of ['withdrawn', 'renewed', 'open']) await inviteSender(id);
-  });
-  await backUp(dir, at('backup'));
-  await live(async ({ accept, revoke, inviteSender }) => {
-    await accept('used', 'gone');
-    for (const id of ['gone', 'withdrawn', 'renewed']) await revoke(id);
-    await inviteSender('successor', 'renewed');
-  });
-  await restore(dir, at('backup'));
-  await live(async ({ accept }) => {
-    expect([await accept('used', 'gone'), await accept('open', 'new')]).toEqual(['code_expired', 'paired']);
-  });
-  expect(await active()).toEqual([['new'], ['open']]);
-});
+test.each([['backup'], ['backup backup'], ['earlier backup']])(
+  "a revoked host's code and a withdrawn invitation stay useless, unlike open ones: %s",
+  async (names) => {
+    await active();
+    await backUp(dir, at('earlier'));
+    await live(async ({ devices, inviteSender }) => {
+      for (const code of ['used', 'open']) await devices.invite(code, 'o', LATE);
+      for (const id of ['withdrawn', 'renewed', 'open']) await inviteSender(id);
+    });
+    await backUp(dir, at('backup'));
+    await live(async ({ accept, revoke, inviteSender }) => {
+      await accept('used', 'gone');
+      for (const id of ['gone', 'withdrawn', 'renewed']) await revoke(id);
+      // A new invitation deletes the withdrawn one, which a backup without either cannot tell the next restore.
+      if (!names.includes('earlier')) await inviteSender('successor', 'renewed');
+    });
+    for (const name of names.split(' ')) await restore(dir, at(name));
+    await live(async ({ accept }) => {
+      expect([await accept('used', 'other'), await accept('used', 'gone')]).toEqual(['code_used', 'device_revoked']);
+      expect(await accept('open', 'new')).toBe('paired');
+    });
+    expect(await active()).toEqual([['new'], ['open']]);
+  },
+);
 
 test.each([
   ['missing', () => rmSync(at(SQLITE_FILE))],

@@ -6,8 +6,8 @@ import { setSqliteFlush } from '@reelhost/daemon/platform/flush';
 import Sqlite from 'better-sqlite3';
 
 /**
- * For each table, what to read from the replaced database, and what to run in the backup for each row. Revoked hosts
- * and senders that the backup lacks are added, so that they also stay revoked if a later backup is restored next.
+ * For each table, what to read from the replaced database, and what to run in the backup for each row. No step deletes
+ * a row, and revoked rows that the backup lacks are added, so that the next restore finds the revocations again.
  */
 const STEPS = [
   {
@@ -21,14 +21,17 @@ const STEPS = [
   {
     // A revoked host must not join again with a code that was still unused at the time of the backup.
     table: 'invitations',
-    read: 'SELECT code_hash FROM invitations JOIN runner_devices USING (device_id) WHERE revoked_at IS NOT NULL',
-    write: 'DELETE FROM invitations WHERE code_hash = :code_hash AND used_at IS NULL',
+    read: 'SELECT invitations.* FROM invitations JOIN runner_devices USING (device_id) WHERE revoked_at IS NOT NULL',
+    write: `INSERT INTO invitations (code_hash, org_id, expires_at, used_at, device_id)
+      VALUES (:code_hash, :org_id, :expires_at, :used_at, :device_id)
+      ON CONFLICT (code_hash) DO UPDATE SET used_at = :used_at, device_id = :device_id WHERE used_at IS NULL`,
   },
   {
     // A sender's withdrawn invitation is deleted when its name is invited again, so only that new row tells of it.
     table: 'senders',
     read: 'SELECT name, json_group_array(id) AS ids FROM senders GROUP BY name',
-    write: `DELETE FROM senders WHERE name = :name AND token_hash IS NULL AND id NOT IN (SELECT value FROM json_each(:ids))
+    write: `UPDATE senders SET revoked_at = coalesce(revoked_at, unixepoch() * 1000)
+      WHERE name = :name AND token_hash IS NULL AND id NOT IN (SELECT value FROM json_each(:ids))
       AND EXISTS (SELECT 1 FROM json_each(:ids) WHERE value NOT IN (SELECT id FROM senders))`,
   },
   {
