@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { get as getHttp, type IncomingMessage } from 'node:http';
 import { get as getHttps } from 'node:https';
-import { TunnelRefused } from '@reelhost/daemon/net/tunnel';
+import { InvalidProxy, TunnelRefused } from '@reelhost/daemon/net/tunnel';
 import { USER_AGENT } from '@reelhost/daemon/user-agent';
 import type { HttpReply } from '../core/link.js';
 import { type RouteOptions, routeOf } from './route.js';
@@ -25,6 +25,7 @@ export async function httpGet(server: RouteOptions, path: string, signal: AbortS
     return await read(response);
   } catch (error) {
     if (error instanceof TunnelRefused) return { ok: false, problem: `HTTP ${error.status}` };
+    if (error instanceof InvalidProxy) return { ok: false, problem: error.message };
     // Report only the code, because the message of a library's error may hold a proxy's password.
     const code = (error as NodeJS.ErrnoException).code ?? 'error';
     return { ok: false, problem: signal.aborted ? 'no answer in time' : code };

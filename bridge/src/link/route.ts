@@ -2,7 +2,7 @@
 import type { RequestOptions } from 'node:https';
 import { DIAL_OPTIONS } from '@reelhost/daemon/net/network-limits';
 import { type ProxyVariables, routeTo } from '@reelhost/daemon/net/proxy-choice';
-import { TunnelAgent } from '@reelhost/daemon/net/tunnel';
+import { parseProxy, TunnelAgent } from '@reelhost/daemon/net/tunnel';
 import { USER_AGENT } from '@reelhost/daemon/user-agent';
 
 export type RouteOptions = {
@@ -22,13 +22,13 @@ export type Route = {
 /**
  * Returns how to reach the server, directly or through a proxy. `signal` aborts the connection to a proxy, even one
  * that has not answered yet.
- * @throws if the proxy's URL is invalid
+ * @throws InvalidProxy
  */
 export function routeOf({ url, ca, environment }: RouteOptions, signal?: AbortSignal): Route {
   const shared = { ...DIAL_OPTIONS, ...(ca !== undefined && { ca: [...ca] }) };
   const { proxy } = routeTo(url, environment);
   if (proxy === undefined) return { name: 'direct', options: shared };
-  const { protocol, hostname, port } = new URL(proxy);
+  const { protocol, hostname, port } = parseProxy(proxy).url;
   const agent = new TunnelAgent(proxy, shared, { userAgent: USER_AGENT['user-agent'], signal });
   return {
     name: `proxy ${hostname}:${port || (protocol === 'https:' ? 443 : 80)}`,

@@ -221,6 +221,17 @@ describe('socket', () => {
     expect(inputs.slice(1)).toMatchObject([{ isReceiving: true }, { kind: 'textReceived' }, { isReceiving: false }]);
   });
 
+  it.each(['s3#cret', 's3%cret', 's3/cret', 's3?cret', '00#cret'])(
+    'names the fault of the password %s',
+    async (word) => {
+      const { link: made, got } = link('wss://127.0.0.1:1/', { HTTPS_PROXY: `http://localhost:${word}@127.0.0.1:1` });
+      made.dial(1);
+      const { message } = await got('linkFailed');
+      expect(message).toContain('write # as %23');
+      expect(message).not.toMatch(/s3|cret|00/);
+    },
+  );
+
   it('goes through CONNECT, with the credentials of the proxy URL; 407 names the proxy', async () => {
     const { port } = await server();
     const requests: { target: string; authorization: string | undefined }[] = [];

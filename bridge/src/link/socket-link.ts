@@ -8,7 +8,7 @@
 
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import { TunnelRefused } from '@reelhost/daemon/net/tunnel';
+import { InvalidProxy, TunnelRefused } from '@reelhost/daemon/net/tunnel';
 import { USER_AGENT } from '@reelhost/daemon/user-agent';
 import WebSocket from 'ws';
 import { ConfigError } from '../config-error.js';
@@ -226,7 +226,7 @@ const UNKNOWN_CHAIN = /^(?:SELF_SIGNED_CERT_IN_CHAIN|DEPTH_ZERO_SELF_SIGNED_CERT
 
 /** Describes an error for the user. It never quotes a library's message, which may hold a proxy's password. */
 function causeOf(error: unknown, url: URL, route: string): string {
-  if (error instanceof ConfigError) return error.message;
+  if (error instanceof ConfigError || error instanceof InvalidProxy) return error.message;
   const code =
     error instanceof Error && 'code' in error ? String(error.code) : error instanceof Error ? error.name : 'error';
   const where = route === 'direct' ? url.host : `${url.host} through ${route}`;

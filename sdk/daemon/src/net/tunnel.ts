@@ -43,7 +43,7 @@ export class TunnelAgent extends https.Agent {
   /** Opens the tunnel, and begins the TLS handshake with the server. */
   protected async connect(options: https.RequestOptions, signal = this.tunnel.signal): Promise<Duplex> {
     const [host, port] = [String(options.host), Number(options.port)];
-    const socket = await openTunnel(new URL(this.proxy), host, port, this.tls, { ...this.tunnel, signal });
+    const socket = await openTunnel(parseProxy(this.proxy), host, port, this.tls, { ...this.tunnel, signal });
     return this.startTls({ ...options, socket } as https.RequestOptions);
   }
 
@@ -52,9 +52,22 @@ export class TunnelAgent extends https.Agent {
   }
 }
 
+/** Returns a proxy's URL, and its decoded `name:password`. @throws InvalidProxy */
+export function parseProxy(text: string): { url: URL; user: string } {
+  try {
+    const url = new URL(text);
+    const user = [url.username, url.password].map(decodeURIComponent).join(':');
+    // In `user:12#34@proxy`, the user name parses as the host, and the start of the password as its port.
+    if (!`${url.pathname}${url.search}${url.hash}`.includes('@')) return { url, user };
+  } catch {
+    // The error of `URL` holds the password, so it must not become the cause.
+  }
+  throw new InvalidProxy();
+}
+
 /** Asks `proxy` for a connection to `host`:`port`. @throws TunnelRefused, and the socket's errors */
 function openTunnel(
-  proxy: URL,
+  { url: proxy, user }: ReturnType<typeof parseProxy>,
   host: string,
   port: number,
   tls: https.RequestOptions,
@@ -62,7 +75,6 @@ function openTunnel(
 ): Promise<Duplex> {
   return new Promise((resolve, reject) => {
     const path = `${isIP(host) === 6 ? `[${host}]` : host}:${port}`;
-    const user = [proxy.username, proxy.password].map(decodeURIComponent).join(':');
     const headers = {
       host: path,
       'user-agent': userAgent,
@@ -92,6 +104,13 @@ function openTunnel(
     });
     sent.end();
   });
+}
+
+/** The proxy's URL cannot be parsed. The message never quotes it. */
+export class InvalidProxy extends Error {
+  constructor() {
+    super('HTTPS_PROXY or ALL_PROXY is not a valid URL; escape its password: write # as %23, % as %25, and so on');
+  }
 }
 
 export class TunnelRefused extends Error {
