@@ -168,6 +168,23 @@ describe.runIf(requires('python')).concurrent('a paused executor', () => {
     expect(log.filter((line) => /up\.part_started.*executor stt/.test(line))).toHaveLength(names.length);
   });
 
+  test('keeps its tasks over restarts that change the count of a resident one from and to 1', async ({ owner }) => {
+    const start = (count) =>
+      owner.up(`[resources]\ngpu = 2\n${python('stt', `resident = true\nuses = ["gpu"]\ncount = ${count}`)}`);
+    let up = await start(1);
+    await owner.ok('submit', 'stt', 'name=first', '--wait');
+    await owner.ok('pause', 'stt', '--wait');
+    const job = await owner.enqueue('stt', { name: 'second' });
+    for (const count of [2, 1]) {
+      await owner.ok('stop', '--wait');
+      await up.ended;
+      up = await start(count);
+      await waitsFor(owner, job, 'executor stt, which is paused');
+    }
+    await owner.ok('resume', 'stt');
+    await owner.ok('wait', job);
+  });
+
   test('is not said to wait for its resources if it is resident and has never loaded', async ({ owner }) => {
     owner.configure(`[resources]\ngpu = 1\n${python('stt', 'resident = true\nuses = ["gpu"]')}`);
     await owner.ok('pause', 'stt');

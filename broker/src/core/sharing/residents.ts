@@ -10,6 +10,7 @@
  *
  * The resources are never freed before step 4, not even by a timer, a lost connection or a restart of the broker.
  */
+import { withoutProcessNumber } from '@reelhost/daemon/contracts/pause-target';
 import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
 import { type Needs, NO_RULES, type Rules } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
@@ -46,7 +47,7 @@ export function restoreResidents(core: Core): void {
  * dispatching.
  */
 export function reconcileResidents(core: Core): void {
-  for (const name of core.policy.residents) if (!core.residents.has(name)) core.residents.set(name, new Resident(name));
+  for (const name of core.policy.residents) if (!core.residents.has(name)) addResident(core, name);
   for (const resident of core.residents.values()) {
     const { name, load } = resident;
     const { resident_id: id, start_id: startId } = rulesOf(core, resident);
@@ -65,6 +66,22 @@ export function reconcileResidents(core: Core): void {
     if (id !== undefined || resident.load !== null) continue;
     core.residents.delete(name);
     core.records.residents.set(name, null);
+  }
+}
+
+/** A change of `count` adds or renames processes. A paused one cannot register, so it gets the tasks of a sibling. */
+function addResident(core: Core, name: string): void {
+  const resident = new Resident(name);
+  core.residents.set(name, resident);
+  if (!isExecutorPaused(core, name)) return;
+  for (const [
+    other,
+    {
+      record: { registration },
+    },
+  ] of core.residents) {
+    if (registration !== null && withoutProcessNumber(other) === withoutProcessNumber(name))
+      return record(core, resident, { registration: { ...registration, runtimeId: name } });
   }
 }
 
