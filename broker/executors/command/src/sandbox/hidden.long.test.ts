@@ -16,9 +16,12 @@ import {
 import { open } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/contracts/task-sandbox';
+import { lastingSocketFolder } from '@reelhost/daemon/fs/temporary-folder';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { makeDesk, sh } from './task.test-kit.js';
+
+vi.mock('@reelhost/daemon/fs/temporary-folder', { spy: true });
 
 const SECRET = 'canary-of-the-owner';
 const python = (code: string, ...words: string[]) => ['python3', '-c', code, ...words];
@@ -141,10 +144,13 @@ describe.runIf(requires('bubblewrap', 'python'))('a sandbox', { timeout: 120_000
     const [other, state] = [`${desk.root}/other`, `${desk.root}/other/state`];
     mkdirSync(state, { recursive: true, mode: 0o700 });
     chownSync(other, 1234, 1234);
-    if (hasTemporary) vi.stubEnv('TMPDIR', other);
-    onTestFinished(() => void vi.unstubAllEnvs());
+    // A real host of root may be showing its own copy from the usual folders.
+    vi.stubEnv('TMPDIR', hasTemporary ? other : desk.root);
+    vi.mocked(lastingSocketFolder).mockReturnValue(`${desk.root}/tay-0`);
+    onTestFinished(() => void vi.unstubAllEnvs().resetAllMocks());
     const sandbox = { places: { home: desk.home, state } };
     expect(await desk.print(['cat', '/etc/passwd'], { sandbox })).toBe(readFileSync('/etc/passwd', 'utf8'));
+    expect(existsSync(`${desk.root}/${hasTemporary ? 'tay-0' : 'reelhost-0'}/sandbox/etc/passwd`)).toBe(true);
   });
 
   test.runIf(requires('root'))(
