@@ -104,6 +104,9 @@ describe('reelhost edit', { timeout: 300_000 }, () => {
       expect(result).toMatchObject({ code, out: '', err: expect.stringContaining(message) });
       expect(readFileSync(keptFile(result), 'utf8')).toContain('echo one');
     }
+    expect(await edit('rm "$1"', ...ids)).toEqual({ code: 0, out: '', err: 'no command was changed\n' });
+    expect((await edit('rm "$1"; exit 7', ...ids)).err).toMatch(/no job was changed\n$/);
+    expect(await edit('')).toMatchObject({ code: 2, err: expect.stringContaining('--waiting, --failed or --all') });
     expect(statSync(`${stateDir()}/edits`).mode & 0o777).toBe(0o700);
     expect(await commandOf(ids[0])).toBe('false one');
     expect((await user.job(ids[0])).state).toBe('failed');

@@ -6,7 +6,7 @@
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { readOrderedCommand, readOrderedEnvironment } from '@reelhost/daemon/contracts/command-order';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
@@ -61,11 +61,13 @@ export async function edit(ids: readonly string[], options: EditOptions): Promis
   writeWhole(file, editText(jobs));
   try {
     await runEditor(editor, file);
-    const edits = readChanges(readFileSync(file), jobs, (change) => missingProgram(stateDir, change));
+    // Deleting the file is like deleting all its lines.
+    const text = existsSync(file) ? readFileSync(file) : Buffer.alloc(0);
+    const edits = readChanges(text, jobs, (change) => missingProgram(stateDir, change));
     for (const warning of new Set(edits.flatMap(({ argv }) => placeholderWarnings(argv)))) printNotice(warning);
     await storeEdits(edits, options);
   } catch (error) {
-    if (!(error instanceof CommandError)) throw error;
+    if (!(error instanceof CommandError) || !existsSync(file)) throw error;
     throw new CommandError(error.code, `${error.message}\nyour text is kept in ${shellWord(file)}`, { cause: error });
   }
   rmSync(file, { force: true });

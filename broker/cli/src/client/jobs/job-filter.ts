@@ -97,10 +97,10 @@ export function actionFilter(
   const filter = filterOf(flags);
   const isFiltered = flags.all === true || Object.values(filter).some((value) => value !== undefined);
   if (isFiltered === ids.length > 0) {
-    const shortForm = taken.includes('waiting') ? '--waiting' : '--failed';
+    const shortForms = (['waiting', 'failed'] as const).flatMap((state) => (taken.includes(state) ? `--${state}` : []));
     throw new CommandError(
       ExitCode.usage,
-      `give either ids of jobs or a filter: --task NAME, --queue NAME, --find TEXT, ${shortForm} or --all`,
+      `give either ids of jobs or a filter: --task NAME, --queue NAME, --find TEXT, ${shortForms.join(', ')} or --all`,
     );
   }
   const wrong = filter.states?.find((state) => !taken.includes(state));
