@@ -29,7 +29,7 @@ export function declareJobs(maker: CommandMaker): void {
       '  $ reelhost jobs --since yesterday\n  $ reelhost jobs --failed\n  $ reelhost jobs c4915e20 --log',
     )
     .argument('[id]', 'a job id, or a prefix of it')
-    .option('--log', 'with an id: its whole log and result');
+    .option('--log', 'with an id: its whole result, and the end of its log');
   withFilterFlags(jobs, 'every job, not only the newest')
     .option('--limit <number>', 'how many to list, newest first (default: 20; with --since 500)', parseCount)
     .option('--json', 'print JSON')
