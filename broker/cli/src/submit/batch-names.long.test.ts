@@ -27,7 +27,7 @@ test('a batch names its jobs, and its outcomes have their names and times', asyn
   expect(outcomes.map(({ name, state }) => [name, state])).toEqual([
     ['train lr=1e-3 bs=64', 'done'],
     ['train lr=0 bs=12345678901234567890', 'failed'],
-    [null, 'done'],
+    ['train', 'done'],
   ]);
   const { id, name, startedAt, endedAt } = await owner.job(outcomes[1].id);
   expect(Date.parse(endedAt)).toBeGreaterThanOrEqual(Date.parse(startedAt));
@@ -35,7 +35,11 @@ test('a batch names its jobs, and its outcomes have their names and times', asyn
   expect(linesOf((await owner.run('wait', id, '--json')).out)).toMatchObject([{ name, startedAt, endedAt }]);
   expect(await owner.inspect(id)).not.toHaveProperty('named');
   const [never] = await submit('train', '--after', id, '--json');
-  expect(never).toMatchObject({ name: null, startedAt: null, endedAt: expect.any(String) });
+  expect(never).toMatchObject({ name: 'train', startedAt: null, endedAt: expect.any(String) });
+  owner.write('fit.sh');
+  const [command] = await submit('--json', '--no-outputs', '--', 'sh', 'fit.sh', '--token', 'hunter2');
+  expect(command).toMatchObject({ name: 'sh fit.sh', state: 'done' });
+  expect(linesOf((await owner.run('wait', command.id, '--json')).out)).toEqual([command]);
 
   // Only the label `named` lets a name reach a gateway.
   const labels = async (...words) => {

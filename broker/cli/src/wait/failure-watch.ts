@@ -49,7 +49,7 @@ export class Failures {
     if (!isLocal(job) || keys?.includes(task) === false || Date.parse(createdAt) < since) return;
     const type = ops[0]?.errorType ?? (state === 'failed' ? 'program_failed' : state);
     const error = { type, message: reason ?? state, retryable: false };
-    this.ends.set(id, { id, state, error, what: discreetName(client, job), facts: factsOf(job) });
+    this.ends.set(id, { id, state, error, what: discreetName(client, job), facts: factsOf(client, job) });
   }
 }
 

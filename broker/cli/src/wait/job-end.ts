@@ -13,7 +13,7 @@ import {
   printJsonWithResult,
   printNotice,
 } from '../terminal/terminal.js';
-import { factsOf, type RunFacts } from './run-facts.js';
+import { NO_FACTS, type RunFacts } from './run-facts.js';
 
 /** The result of a job that was skipped because of `--run-if`. */
 const SKIPPED = '{"skipped":true}';
@@ -64,7 +64,7 @@ export function printEnd(whole: JobEnd, isRecord: boolean): void {
 
 /** The part of {@link printEnd} that goes to standard output. */
 export function printResult(whole: JobEnd, isRecord: boolean): void {
-  const { result, what: _, facts = factsOf(undefined), ...end } = whole;
+  const { result, what: _, facts = NO_FACTS, ...end } = whole;
   const record = { schema: 'reelhost.outcome/1', ...end, ...facts };
   if (isRecord && result !== undefined) printJsonWithResult(record, result.text, true);
   else if (isRecord) printJson(record, true);

@@ -30,7 +30,7 @@ import { type Failures, watchFailures } from './failure-watch.js';
 import { type FollowOptions, follow } from './follow.js';
 import { endOf, printEnd } from './job-end.js';
 import { OutcomeSpool } from './outcome-spool.js';
-import { factsOf } from './run-facts.js';
+import { factsOf, type RunFacts } from './run-facts.js';
 import { untilSaved } from './until-saved.js';
 
 /**
@@ -55,6 +55,8 @@ interface Awaited {
   /** The jobs by id, as they were when they were selected. */
   readonly jobs: ReadonlyMap<string, JobEntry>;
   readonly ends?: readonly JobOutcome[];
+  /** The names and times of the jobs of `ends`, by id. */
+  readonly facts?: ReadonlyMap<string, RunFacts>;
   /** The names of the failed jobs among `ends`, by id. */
   readonly names?: ReadonlyMap<string, string>;
   /** The warnings about the steps of the ended jobs. */
@@ -171,17 +173,18 @@ async function awaitedOf(client: BrokerClient, jobs: readonly JobEntry[], hostRu
   );
   const spool = new OutcomeSpool(client);
   const ends = await inBatches(ids, (id) => spool.hold(client.attach(id)).outcome);
-  return { ids, jobs: byId, ends, names, warnings: await readStepWarnings(client, ids) };
+  const facts = new Map(jobs.map((job) => [job.id, factsOf(client, job)]));
+  return { ids, jobs: byId, ends, names, facts, warnings: await readStepWarnings(client, ids) };
 }
 
 async function untilEnded(awaited: Awaited, options: WaitOptions, followOptions: FollowOptions): Promise<number> {
-  const { ids, ends, names, warnings = [] } = awaited;
+  const { ids, ends, names, facts, warnings = [] } = awaited;
   if (ends !== undefined) {
     let code: number = ExitCode.done;
     const printer = new EndPrinter((at, outcome) => {
       const end = endOf(ids[at] as string, outcome);
       if (end.state !== 'done') code = ExitCode.unexpected;
-      printEnd({ ...end, what: names?.get(end.id), facts: factsOf(awaited.jobs.get(end.id)) }, followOptions.asRecords);
+      printEnd({ ...end, what: names?.get(end.id), facts: facts?.get(end.id) }, followOptions.asRecords);
     });
     for (const [at, outcome] of ends.entries()) printer.add(at, outcome);
     await printer.finish();

@@ -20,11 +20,17 @@ export function discreetName(client: Broker, job: JobEntry): string {
 }
 
 function titleOf(client: Broker, job: JobEntry): string {
-  const { id, task, what } = job;
   if (job.from === 'local' && job.name !== undefined) return redactLine(job.name);
-  if (task === LOCAL_RUN_TASK) return encodeName(what);
+  if (job.task === LOCAL_RUN_TASK) return defaultName(client, job);
   if (job.failedRun) return `${redactLine(jobName(job))}, ${job.reason}`;
-  if (!isCommandTask(task)) return `${redactLine(jobName(job))}${job.handedBack ? ', handed back' : ''}`;
+  if (!isCommandTask(job.task)) return `${redactLine(jobName(job))}${job.handedBack ? ', handed back' : ''}`;
+  return defaultName(client, job);
+}
+
+/** Names a job that has no name of its own: by its task, its encode's files, or its command's program and script. */
+export function defaultName(client: Broker, { id, task, what }: Pick<JobEntry, 'id' | 'task' | 'what'>): string {
+  if (task === LOCAL_RUN_TASK) return encodeName(what);
+  if (!isCommandTask(task)) return what;
   const stateDir = stateDirOf(client.terms);
   const command = stateDir === undefined ? null : queuedCommand(stateDir, task, id);
   return commandName(command?.argv ?? ['command']);
