@@ -76,7 +76,8 @@ export async function resolvePaths(
     // whose files may have the same names.
     if (missing.which === 'folder' && !wasMissing) noteAllGone({ ...currentPaths(), feed, options });
     wasMissing ||= missing.which === 'folder';
-    const reason = missing.reason ?? `${missing.which === 'out' ? to : from} is not a folder; create it first`;
+    const path = missing.which === 'out' ? to : from;
+    const reason = missing.reason ?? `${path} is not a folder; mount its disk, or else create it`;
     if (options.attached !== true) throw new CommandError(ExitCode.usage, reason);
     if (reported !== reason) reporter.report({ event: 'held', reason, againInMs: RETRY_MS });
     reported = reason;
