@@ -6,6 +6,7 @@ import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
 import { notedSocket, type PathOptions, runningHost } from '../../config/paths.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../health/broker-status.js';
+import { isUpAlive, readUpStatus } from '../state-dir/status-file.js';
 
 /**
  * Asks the broker for its state directory and adds it to `options`, unless `--state-dir` is given or no broker answers.
@@ -20,13 +21,18 @@ export async function locateHost<Options extends PathOptions>(options: Options):
 }
 
 /**
- * Like {@link locateHost}, for a command that changes the host. It asks the broker only if the user has named a socket,
- * with `--socket`, or with `TAY_SOCKET_PATH` while `REELHOST_STATE_DIR` is unset.
+ * Like {@link locateHost}, for a command that changes the host. It asks the broker if the user has given `--socket`.
+ * While `REELHOST_STATE_DIR` is unset, it also asks if `TAY_SOCKET_PATH` is set, or if no `up` runs in the default
+ * state directory, because the configuration may name another one.
  * @throws CommandError notRunning if nothing answers on `--socket`, and the default state directory is another host's
  */
 export async function locateNamedHost<Options extends PathOptions>(options: Options): Promise<Options> {
   const { REELHOST_STATE_DIR, TAY_SOCKET_PATH } = process.env;
-  if (options.socket === undefined) return TAY_SOCKET_PATH && !REELHOST_STATE_DIR ? locateHost(options) : options;
+  if (options.socket === undefined) {
+    if (REELHOST_STATE_DIR) return options;
+    const up = TAY_SOCKET_PATH ? null : readUpStatus(runningHost(options).stateDir);
+    return up !== null && isUpAlive(up) ? options : locateHost(options);
+  }
   const located = await locateHost(options);
   if (located.stateDir !== undefined || REELHOST_STATE_DIR) return located;
   const { publicSocket: socket, stateDir } = runningHost(options);

@@ -1,0 +1,32 @@
+/** The commands find the files of a host whose configuration sets `state_dir`. */
+import { mkdirSync } from 'node:fs';
+import { expect } from 'vitest';
+import { eventually, test } from '../../tests/owner.js';
+
+const CONFIG = `state_dir = "~/own"
+[[task]]
+name = "note"
+command = ["true", "{file}"]
+outputs = []
+[[watch]]
+folder = "~/in"
+task = "note"
+settle_sec = 1
+`;
+
+test('pause, reload, stop and the filters reach the host', async ({ owner }) => {
+  for (const folder of [`${owner.dir}/in`, owner.places.stateDir]) mkdirSync(folder, { recursive: true });
+  const up = await owner.up(CONFIG);
+  try {
+    await owner.ok('pause');
+    expect(await owner.ok('status')).toMatch(/^work +paused/m);
+    for (const name of ['a', 'b', 'c']) owner.write(`in/${name}`, 'text');
+    await eventually(async () => expect(await owner.ok('status')).toContain('3 files left'));
+    expect((await owner.run('priority', '5', '--task', 'note')).err).toContain('further files');
+    await owner.ok('reload');
+    await owner.ok('stop', '--wait');
+  } finally {
+    up.child.kill();
+    await up.ended;
+  }
+});
