@@ -1,9 +1,9 @@
 /**
  * Writes a file atomically and durably. docs/stored-formats.md lists every file, and says which need no flush.
  */
-import { linkSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { linkSync, promises, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { flushFolderSync } from '../platform/flush.js';
+import { flushFolder, flushFolderSync } from '../platform/flush.js';
 
 /**
  * Writes a file that others see whole or not at all, readable by its owner only. Content and name are on the disk when
@@ -23,6 +23,20 @@ export function writeWhole(file: string, text: string, { flush = true, replace =
     rmSync(partial, { force: true });
     throw error;
   }
+}
+
+/** The form of {@link writeWhole} that does not block. It also makes the missing folders, for their owner only. */
+export async function writeWholeAsync(file: string, text: string): Promise<void> {
+  const partial = temporaryName(file);
+  const firstNew = (await promises.mkdir(dirname(file), { recursive: true, mode: 0o700 })) ?? file;
+  try {
+    await promises.writeFile(partial, text, { mode: 0o600, flag: 'wx', flush: true });
+    await promises.rename(partial, file);
+  } catch (error) {
+    await promises.rm(partial, { force: true });
+    throw error;
+  }
+  for (let made = file; made.length >= firstNew.length; made = dirname(made)) await flushFolder(dirname(made));
 }
 
 /**

@@ -2,14 +2,26 @@
  * Tracks the gateway jobs whose end the work has not seen, so that it misses no cancel by the gateway's operator. Before
  * the work orders another job, it reads the jobs that it has left behind, and ends those that still exist.
  *
- * With a file, the list outlives the process. The file is flushed, and a failure to use it never fails the work.
+ * With a file, the list outlives the process. An order is on the disk before the gateway gets it, so a crash at no
+ * moment hides a job. A failure to use the file never fails the work.
  */
 import { readFileSync, rmSync } from 'node:fs';
-import { dirname } from 'node:path';
-import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
-import { writeWhole } from '@reelhost/daemon/fs/whole-file';
+import { rm } from 'node:fs/promises';
+import { writeWholeAsync } from '@reelhost/daemon/fs/whole-file';
 import type { GatewayApi, Json, RetryOptions } from './gateway-api.js';
-import { cancelJob, type Failure, failJob, isCancelledByCaller, isOver, operatorCancel } from './job.js';
+import {
+  cancelJob,
+  createJob,
+  type Failure,
+  failJob,
+  isCancelledByCaller,
+  isOver,
+  type JobOrder,
+  operatorCancel,
+} from './job.js';
+
+/** What identifies a job before the gateway has given it an id. */
+type OrderKey = { readonly executionId: string; readonly purpose: string };
 
 /** The file's content. */
 export interface StoredOpenJobs {
@@ -17,12 +29,19 @@ export interface StoredOpenJobs {
   readonly round?: number | undefined;
   /** `isEnding`: the work has asked the gateway to end this job. */
   readonly jobs: readonly { readonly id: string; readonly isEnding: boolean }[];
+  /** The orders that have got no reply. The gateway may have created their jobs. */
+  readonly orders?: readonly OrderKey[];
 }
 
 export class OpenJobs {
   readonly #isEnding = new Map<string, boolean>();
   /** The jobs that no session uses any more. */
   readonly #left = new Set<string>();
+  readonly #orders = new Map<string, OrderKey>();
+  /** The orders for whose reply no session waits any more. */
+  readonly #leftOrders = new Map<string, OrderKey>();
+  #saved: Promise<void> = Promise.resolve();
+  #savedText: string | undefined;
 
   constructor(
     private readonly file?: string,
@@ -36,22 +55,45 @@ export class OpenJobs {
         this.#isEnding.set(id, isEnding);
         this.#left.add(id);
       }
+      for (const order of stored.orders ?? []) {
+        this.#orders.set(keyOf(order), order);
+        this.#leftOrders.set(keyOf(order), order);
+      }
     } catch {
       // No earlier process has left a job.
     }
   }
 
   get hasLeftovers(): boolean {
-    return this.#left.size > 0;
+    return this.#left.size + this.#leftOrders.size > 0;
   }
 
-  add(id: string): void {
-    this.#set(id, false);
+  /** Creates a job as {@link createJob} does, and tracks it unless it has ended. */
+  async create(
+    api: GatewayApi,
+    order: JobOrder,
+    purpose: string,
+    retryOptions: RetryOptions,
+  ): ReturnType<typeof createJob> {
+    const noted = { executionId: order.executionId, purpose };
+    const key = keyOf(noted);
+    this.#leftOrders.delete(key);
+    this.#orders.set(key, noted);
+    await this.#save();
+    const job = await createJob(api, order, purpose, retryOptions).catch((error: unknown) => {
+      this.#leftOrders.set(key, noted);
+      throw error;
+    });
+    this.#orders.delete(key);
+    if (job.ended === undefined) this.#isEnding.set(job.id, false);
+    // Store the id too, because a gateway that implements only ReelBolt's specification cannot search for the order.
+    void this.#save();
+    return job;
   }
 
   /** Forgets a job, unless the work has asked for its end and must still learn how it has ended. */
   release(id: string): void {
-    if (this.#isEnding.get(id) === false) this.#set(id, undefined);
+    if (this.#isEnding.get(id) === false) this.#forget(id);
   }
 
   /** Cancels a job, or ends it as failed. Never throws. */
@@ -61,21 +103,32 @@ export class OpenJobs {
     retryOptions: RetryOptions,
     how: Failure | 'sender' | 'timeout',
   ): Promise<void> {
-    this.#set(id, true);
+    this.#left.delete(id);
+    this.#isEnding.set(id, true);
+    await this.#save();
     const job = await (typeof how === 'string'
       ? cancelJob(api, id, retryOptions, how)
       : failJob(api, id, how, retryOptions));
     if (job === undefined || this.#isOperators(id, job)) this.#left.add(id);
-    else this.#set(id, undefined);
+    else this.#forget(id);
   }
 
   /** Ends the jobs that were left behind. @throws Cancelled if the operator has cancelled one, GatewayAway, Refused */
   async settle(api: GatewayApi, retryOptions: RetryOptions): Promise<void> {
+    for (const [key, order] of [...this.#leftOrders]) {
+      const id = await findJob(api, order, retryOptions);
+      // Another session of the work may have settled this order meanwhile.
+      if (!this.#leftOrders.delete(key)) continue;
+      this.#orders.delete(key);
+      if (id === undefined) continue;
+      this.#isEnding.set(id, false);
+      this.#left.add(id);
+    }
     let isCancelled = false;
     for (const id of [...this.#left]) {
       const { status, body } = await api.call('GET', `/jobs/${id}`, undefined, retryOptions);
       if (this.#isOperators(id, body)) isCancelled = true;
-      else if (status !== 200 || isOver(body)) this.#set(id, undefined);
+      else if (status !== 200 || isOver(body)) this.#forget(id);
       else await this.end(api, id, retryOptions, 'sender');
     }
     if (isCancelled) throw operatorCancel();
@@ -87,23 +140,44 @@ export class OpenJobs {
     return (job['cancel'] as Json | null | undefined)?.['by'] === 'operator';
   }
 
-  #set(id: string, isEnding: boolean | undefined): void {
+  #forget(id: string): void {
     this.#left.delete(id);
-    if (isEnding === undefined) this.#isEnding.delete(id);
-    else this.#isEnding.set(id, isEnding);
-    if (this.file === undefined) return;
-    const jobs = [...this.#isEnding].map(([id, isEnding]) => ({ id, isEnding }));
-    try {
-      if (jobs.length === 0) return rmSync(this.file, { force: true });
-      makePrivateFolder(dirname(this.file));
-      writeWhole(this.file, JSON.stringify({ round: this.round, jobs } satisfies StoredOpenJobs));
-    } catch {
-      // Remove the outdated list, or the next process could take a cancel of ours for the operator's.
-      try {
-        rmSync(this.file, { force: true });
-      } catch {
-        // The disk has failed.
-      }
-    }
+    this.#isEnding.delete(id);
+    // An ended job on the list does no harm, so only an empty list is worth a change on the disk.
+    if (this.#isEnding.size + this.#orders.size === 0) void this.#save();
   }
+
+  /** Writes the list after the earlier writes. A slow disk must not block the process, which has other jobs. */
+  #save(): Promise<void> {
+    const { file, round } = this;
+    if (file === undefined) return this.#saved;
+    this.#saved = this.#saved.then(async () => {
+      const jobs = [...this.#isEnding].map(([id, isEnding]) => ({ id, isEnding }));
+      const orders = [...this.#orders.values()];
+      const text = JSON.stringify({ round, jobs, orders } satisfies StoredOpenJobs);
+      if (text === this.#savedText) return;
+      this.#savedText = text;
+      try {
+        if (jobs.length + orders.length === 0) rmSync(file, { force: true });
+        else await writeWholeAsync(file, text);
+      } catch {
+        // Remove the outdated list, or the next process could take a cancel of ours for the operator's.
+        this.#savedText = undefined;
+        await rm(file, { force: true }).catch(() => undefined);
+      }
+    });
+    return this.#saved;
+  }
+}
+
+const keyOf = ({ executionId, purpose }: OrderKey): string => `${executionId}|${purpose}`;
+
+/** Returns the id of the job that the gateway has created for an order. It is the newest job of its execution. */
+async function findJob(api: GatewayApi, order: OrderKey, retryOptions: RetryOptions): Promise<string | undefined> {
+  const get = async (path: string): Promise<Json> => (await api.call('GET', path, undefined, retryOptions)).body;
+  const { jobs = [] } = await get(`/jobs?${new URLSearchParams({ executionId: order.executionId, limit: '1' })}`);
+  const [newest] = jobs as Json[];
+  if (newest === undefined) return undefined;
+  const { id, purpose } = await get(`/jobs/${newest['id']}`);
+  return purpose === order.purpose ? String(id) : undefined;
 }

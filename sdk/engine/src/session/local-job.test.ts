@@ -1,5 +1,5 @@
 /** A job finds the right list of its gateway jobs, also if its broker does not answer at once. */
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -15,6 +15,21 @@ const cancelledBy = (by) => ({
   call: async () => ({ status: 200, body: { state: 'Cancelled', cancel: { why: 'cancelled', by } } }),
 });
 
+const ORDER = { executionId: 'e', stepId: 'main' };
+const send = (openJobs, call = async () => ({ status: 201, body: { id: 'sent', state: 'Queued' } })) =>
+  openJobs.create({ call }, ORDER, 'work#2', {});
+const isNoted = () =>
+  readdirSync(folder).some((name) => !name.includes('.') && readFileSync(join(folder, name)).includes('sent'));
+const sendAndNote = async (openJobs) => {
+  await send(openJobs);
+  await vi.waitUntil(isNoted, 30_000);
+};
+/** A gateway whose only job has this purpose, and was cancelled by a caller who did not say who it is. */
+const withCancelled = (purpose) => {
+  const job = { id: 'sent', purpose, state: 'Cancelled', cancel: { why: 'cancelled' } };
+  return { call: async (_, path) => ({ status: 200, body: path.includes('?') ? { jobs: [job] } : job }) };
+};
+
 /** Starts a step in a new process, whose first request to the broker fails with `code`. */
 async function start(round, code?, signal = new AbortController().signal) {
   const read = vi.fn(async (id) => (id === 'root' ? { max_attempts: round } : { root: 'root', step_path: ['a'] }));
@@ -23,19 +38,27 @@ async function start(round, code?, signal = new AbortController().signal) {
 }
 
 test('a cancel holds until the owner retries the job, although the broker was down at its start', async () => {
-  (await start(1, 'not_running')).add('sent');
+  await sendAndNote(await start(1, 'not_running'));
   await expect((await start(1, 'unavailable')).settle(cancelledBy('operator'), {})).rejects.toThrow('operator');
   await expect((await start(2, 'request_timeout')).settle(cancelledBy('operator'), {})).resolves.toBeUndefined();
 });
 
 test("the sender's own cancel after a late answer of the broker is not taken for the operator's", async () => {
-  (await start(1)).add('sent');
+  await sendAndNote(await start(1));
   await (await start(1, 'not_running')).end(cancelledBy('sender'), 'sent', {}, 'sender');
   await expect((await start(1)).settle(cancelledBy('sender'), {})).resolves.toBeUndefined();
 });
 
+test('an order without a reply is found again, and an earlier job of its execution is not taken for it', async () => {
+  const openJobs = await start(1);
+  await expect(send(openJobs, () => Promise.reject(new Error('away')))).rejects.toThrow('away');
+  for (const each of [openJobs, await start(1)])
+    await expect(each.settle(withCancelled('work#2'), {})).rejects.toThrow('operator');
+  await expect((await start(1)).settle(withCancelled('work'), {})).resolves.toBeUndefined();
+});
+
 test('the wait for the broker ends with the job, and a refusal leaves no list', async () => {
   await expect(start(1, 'not_running', AbortSignal.abort(new Error('stopped')))).rejects.toThrow('stopped');
-  (await start(1, 'not_found')).add('sent');
+  await send(await start(1, 'not_found'));
   expect(readdirSync(folder)).toEqual([]);
 });

@@ -15,7 +15,6 @@ import {
 import { NoRunner, SessionLost } from '../errors.js';
 import { type RetryOptions, sleep } from '../gateway/gateway-api.js';
 import {
-  createJob,
   type Failure,
   isCancelledByCaller,
   JobAbandoned,
@@ -234,7 +233,8 @@ export class Placement {
   async end(retryOptions: RetryOptions, failure?: Failure): Promise<void> {
     const { api, openJobs, signal } = this.#context;
     const asked =
-      this.#requested && (await createJob(api, this.#order, this.#requested, retryOptions).catch(() => undefined))?.id;
+      this.#requested &&
+      (await openJobs.create(api, this.#order, this.#requested, retryOptions).catch(() => undefined))?.id;
     const jobId = this.#job?.id ?? asked;
     const by = isTimeout(signal?.reason) ? 'timeout' : 'sender';
     if (jobId !== undefined) await openJobs.end(api, jobId, retryOptions, failure ?? by);
@@ -285,12 +285,11 @@ export class Placement {
       this.#hasOrdered = true;
       this.#history.orders += 1;
       this.#requested = this.#history.orders === 1 ? purpose : `${purpose}#${this.#history.orders}`;
-      const { id, isNew, ended } = await createJob(api, this.#order, this.#requested, retryOptions);
+      const { id, isNew, ended } = await openJobs.create(api, this.#order, this.#requested, retryOptions);
       this.#requested = undefined;
       // Unless the work can be restarted, a job that has already ended comes from a request whose reply was lost.
       if (ended !== undefined && !this.#log.isResumable && isCancelledByCaller(ended)) throw operatorCancel();
       if (ended !== undefined) continue;
-      openJobs.add(id);
       this.#job = { id, release: keepalive.hold(id, abandonAfterSec) };
       try {
         if (await this.#log.claim(id, isNew)) return id;
