@@ -23,7 +23,7 @@ import { locateHost } from '../client/host/locate-host.js';
 import { type BridgeName, type BridgeStatus, checkBridge } from '../client/state-dir/bridge-status.js';
 import { memberWarnings } from '../client/state-dir/member-view.js';
 import { readUpStatus, type UpStatus } from '../client/state-dir/status-file.js';
-import { readWatches, type WatchStatus } from '../client/state-dir/watch-status.js';
+import { readRunningWatches, type WatchStatus } from '../client/state-dir/watch-status.js';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { fieldsOf, isFields, numberOf, textOf } from '../core/json-fields.js';
 import { formatBytes } from '../terminal/amounts.js';
@@ -93,14 +93,14 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
   const up = readUp(stateDir);
   const work = readGate(stateDir);
   const pauses = readNamedPauses(stateDir);
-  const watches = readWatches(stateDir);
+  const watches = readRunningWatches(stateDir);
   const found = [
     ...brokerTroubles(broker, up, work, pauses),
     ...bridgeTroubles('bridge', bridge, up),
     ...bridgeTroubles('bencher', bencher, up),
     ...(up?.alive === true ? upTroubles(up, broker) : []),
     ...stuckTroubles(broker, up?.alive === true ? up.parts : []),
-    ...watchTroubles(watches),
+    ...(await watchTroubles(watches)),
   ];
   const runs = broker.code !== 'broker_not_running' || bridge.alive || bencher.alive || up?.alive === true;
   const start = runs ? undefined : serviceStart(located);
@@ -136,7 +136,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     stateDir,
     work,
     pauses,
-    watches,
+    watches: watches.map(({ watch }) => watch),
     guest,
     sourceCache,
     offers,

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, readdirSync, renameSync, statSync, symlinkSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { requires } from '@reelhost/fixtures/harness';
+import { FaultyDisk, requires, Scope } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { notices, submit, table, test } from '../../tests/notified-owner.js';
 import { eventually, type Owner } from '../../tests/owner.js';
@@ -153,5 +153,44 @@ describe.runIf(requires('linux', 'root', 'mount', 'system-ffmpeg'))('on a disk o
       await time.untilNotices(2);
       expect([states(owner), await codes(owner)]).toEqual([['unhealthy', 'idle'], []]);
     });
+  });
+});
+
+describe.runIf(requires('faulty-disk'))('on a share', () => {
+  const withShare = test.extend<{ mount: (name: string) => Promise<FaultyDisk> }>({
+    mount: async ({ owner }, use) => {
+      const scope = new Scope();
+      mkdirSync(join(owner.dir, 'server'));
+      await use((name) => FaultyDisk.mount(scope, { dir: join(owner.dir, name), backing: join(owner.dir, 'server') }));
+      await scope.close();
+    },
+  });
+
+  withShare('a hang is unhealthy only with files left, also after a restart', async ({ owner, mount }) => {
+    const disk = await mount('in');
+    const whileHung = async (check: () => Promise<unknown>) => {
+      disk.freeze();
+      await check().finally(() => disk.thaw());
+    };
+    const problem = { code: 4, out: `watch in has 3 files left: ${owner.dir}/in does not answer\n` };
+    await owner.up(TASK + WATCH);
+    await addThreeFiles(owner);
+    expect(await codes(owner)).toEqual([]);
+    await whileHung(async () => expect(await owner.run('health')).toMatchObject(problem));
+
+    const [{ pid }] = await eventually(async () => {
+      const { watches, troubles } = await owner.status();
+      expect(troubles).toEqual([]);
+      return watches;
+    });
+    process.kill(pid, 'SIGKILL');
+    await whileHung(async () => {
+      await untilWatch(owner, { pid: expect.not.toBeOneOf([pid]), left: 3 });
+      expect(await codes(owner)).toContain('watch_hung');
+    });
+
+    await owner.ok('resume');
+    await untilWatch(owner, { left: 0 });
+    await whileHung(async () => expect(await owner.ok('health')).toBe('ok'));
   });
 });

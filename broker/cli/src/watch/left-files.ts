@@ -11,6 +11,8 @@ import { runningHost } from '../config/paths.js';
 import type { Delay } from './disk-faults.js';
 import type { Work } from './due-files.js';
 import type { Feed } from './feed.js';
+import { isRemote } from './folder.js';
+import type { WatchPaths } from './folder-presence.js';
 import { digest } from './identity.js';
 import { isEmptyFolder, mountPoints } from './out-mount.js';
 import type { WatchOptions } from './setup.js';
@@ -26,6 +28,7 @@ export class LeftFiles {
   /** The files that were left at the last count, plus those that had ended by then. */
   #total: number;
   #mount: string | null;
+  #shares: readonly string[];
   /** Until when unsettled files are taken for those of the last count. Undefined before a scan has seen them again. */
   #returnsUntil: number | undefined;
   #published = '';
@@ -42,6 +45,9 @@ export class LeftFiles {
     const stored = readWatchStatus(this.#stateDir, this.#key);
     this.#total = stored?.watch.left ?? 0;
     this.#mount = stored?.mount ?? null;
+    this.#shares = stored?.shares ?? [];
+    // Publish before the first access to the folder, which may hang.
+    if (stored?.isKept === true) this.publish(stored.watch.folder, 0, undefined);
   }
 
   get count(): number {
@@ -66,14 +72,16 @@ export class LeftFiles {
    * @param others the files that are left, but are not part of `work`
    * @param ended the value of {@link ended} before the scan
    */
-  noteScan(folder: string, { ready, waiting, growing }: Work, others: number, ended: number): void {
+  noteScan({ folder, out }: WatchPaths, { ready, waiting, growing }: Work, others: number, ended: number): void {
     const now = performance.now();
     const found = ended + others + ready.length + waiting;
     const isFresh = this.count === 0 || this.#returnsUntil === undefined;
     this.#returnsUntil ??= now + (this.options.settle ?? 0) + RETURN_MS;
     if (found >= this.#total) this.#returnsUntil = 0;
     this.#total = now < this.#returnsUntil ? Math.min(this.#total, found + growing) : found;
-    if (isFresh && this.count > 0) this.#mount = mountPoints().findLast((path) => liesOnMount(folder, path)) ?? null;
+    if (!isFresh || this.count === 0) return;
+    this.#mount = mountPoints().findLast((path) => liesOnMount(folder, path)) ?? null;
+    this.#shares = [folder, out].filter(isOnShare);
   }
 
   /** Writes the status if it has changed. @param submitted how many of the files have a job */
@@ -82,7 +90,7 @@ export class LeftFiles {
     const left = Math.max(this.count, submitted);
     const why = { reason: delay?.reason ?? null, isDiskFault: delay?.isDiskFault ?? false };
     const watch = { pid: process.pid, folder, task, left, further: left - submitted, ...why };
-    const status = { watch, mount: this.#mount, isKept: attached === true && left > 0 };
+    const status = { watch, mount: this.#mount, shares: this.#shares, isKept: attached === true && left > 0 };
     const text = JSON.stringify(status);
     if (text === this.#published) return;
     try {
@@ -92,5 +100,14 @@ export class LeftFiles {
     } catch {
       // The broker reports a full state directory, and the next poll writes again.
     }
+  }
+}
+
+function isOnShare(folder: string): boolean {
+  try {
+    return isRemote(folder);
+  } catch {
+    // The watch has no output folder, or it is missing.
+    return false;
   }
 }

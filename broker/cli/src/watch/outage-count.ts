@@ -31,7 +31,7 @@ export class OutageCount {
     try {
       this.#backlog ??= new Backlog({ ...setup, reporter: new SilentReporter('up') }, () => undefined, true);
       const work = await this.#backlog.next(running, 1);
-      if (!isUnmounted()) this.left.noteScan(setup.folder, work, running.size, ended);
+      if (!isUnmounted()) this.left.noteScan(setup, work, running.size, ended);
     } catch {
       this.close();
     }

@@ -210,7 +210,7 @@ class Watcher {
         if (unmounted !== undefined) throw new CommandError(ExitCode.unhealthy, unmounted);
       }
       this.outage.close();
-      this.left.noteScan(folder, work, others, ended);
+      this.left.noteScan(this.setup, work, others, ended);
       return work;
     } catch (error) {
       if (options.once === true) throw error;

@@ -33,6 +33,8 @@ export interface StoredWatchStatus {
   readonly boot: string | null;
   /** The mount point of the watched folder, as of the time when its files were counted. */
   readonly mount: string | null;
+  /** Those of the watched folder and the output folder that were on a share at that time. */
+  readonly shares: readonly string[];
   /** Whether the file stays for the next start of this watch. */
   readonly isKept: boolean;
 }
@@ -42,15 +44,20 @@ const SUFFIX = '.json';
 
 /** Returns the running watches, ordered by their folders. */
 export function readWatches(stateDir: string): WatchStatus[] {
-  const running = readAll(stateDir).filter(({ stored }) => isRunning(stored));
-  return running.map(({ stored }) => stored.watch).sort((a, b) => (a.folder < b.folder ? -1 : 1));
+  return readRunningWatches(stateDir).map(({ watch }) => watch);
+}
+
+/** Like {@link readWatches}, with everything that their files say. */
+export function readRunningWatches(stateDir: string): StoredWatchStatus[] {
+  const all = readAll(stateDir).map(({ stored }) => stored);
+  return all.filter(isRunning).sort((a, b) => (a.watch.folder < b.watch.folder ? -1 : 1));
 }
 
 /** Returns undefined if the file is missing or damaged. */
 export function readWatchStatus(stateDir: string, key: string): StoredWatchStatus | undefined {
   try {
     const stored = JSON.parse(readFileSync(fileOf(stateDir, key), 'utf8')) as StoredWatchStatus;
-    return Number.isInteger(stored.watch.pid) ? stored : undefined;
+    return Number.isInteger(stored.watch.pid) && Array.isArray(stored.shares) ? stored : undefined;
   } catch {
     return undefined;
   }
