@@ -193,4 +193,53 @@ describe.runIf(requires('faulty-disk'))('on a share', () => {
     await untilWatch(owner, { left: 0 });
     await whileHung(async () => expect(await owner.ok('health')).toBe('ok'));
   });
+
+  withShare.for(['an unmounted disk', 'a failing disk'])(
+    '%s below the folder holds only its own files back',
+    async (fault, { owner, mount }) => {
+      const disk = await mount('in/disk');
+      await owner.up(TASK);
+      await owner.ok('pause');
+      const watch = owner.start('watch', 'in', '--subfolders', '--task', 'note', '--settle', '50ms');
+      let out = '';
+      watch.child.stdout.on('data', (more) => {
+        out += more;
+      });
+      const events = (name: string) => out.split('\n').filter((line) => line.includes(`"event":"${name}"`));
+      owner.write('in/first', 'good');
+      await untilWatch(owner, { left: 1, further: 0 });
+      for (const name of ['a', 'b', 'removed']) owner.write(`in/disk/${name}`, 'good');
+      await untilWatch(owner, { left: 4 });
+      owner.remove('in/disk/removed');
+      await untilWatch(owner, { left: 3, reason: null });
+
+      const isFailing = fault === 'a failing disk';
+      await (isFailing ? disk.fail({ call: 'readdir', lasting: true }) : disk.close());
+      const reason = expect.stringContaining(
+        isFailing ? 'disk is skipped: it cannot be read (EIO)' : 'nothing is mounted',
+      );
+      await untilWatch(owner, { left: 3, reason });
+      await owner.ok('resume');
+      owner.write('in/second', 'good');
+      await eventually(() => expect(events('done')).toHaveLength(2));
+      await untilWatch(owner, { left: 2, reason });
+      expect([await codes(owner), events('idle')]).toEqual([['watch_held'], []]);
+
+      if (isFailing) await disk.heal();
+      else await mount('in/disk');
+      await eventually(() => expect(events('idle')).toEqual([expect.stringContaining('"done":4')]));
+      expect([await codes(owner), owner.runs().sort()]).toEqual([[], ['a', 'b', 'first', 'second']]);
+    },
+  );
+
+  withShare('a folder that fails with EIO holds its files back', async ({ owner, mount }) => {
+    const disk = await mount('in');
+    await owner.up(TASK + WATCH);
+    await addThreeFiles(owner);
+    await disk.fail({ call: 'readdir', lasting: true });
+    await untilWatch(owner, { left: 3, reason: expect.stringContaining('EIO') });
+    expect(await codes(owner)).toEqual(['watch_held']);
+    await disk.heal();
+    await untilWatch(owner, { left: 3, reason: null });
+  });
 });

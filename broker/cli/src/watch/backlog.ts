@@ -80,8 +80,8 @@ export class Backlog {
     return { ...this.#ended, skipped: this.#files.skippedCount };
   }
 
-  get resting(): Delay[] {
-    return this.#files.resting;
+  heldBack(running: ReadonlySet<string>): (Delay | undefined)[] {
+    return this.#files.heldBack(running);
   }
 
   get msUntilScan(): number {

@@ -3,9 +3,11 @@ import { existsSync } from 'node:fs';
 import type { Delay } from './disk-faults.js';
 import { grown, isAsListed, oldestFirst, type Scan, SettleTracker, statFile, type WatchedFile } from './folder.js';
 import { FolderChanges } from './folder-changes.js';
+import { HiddenFiles } from './hidden-files.js';
 import type { Memo } from './memory.js';
 import { ReadLeases } from './read-leases.js';
 import type { Records } from './records.js';
+import { skippedText } from './reporter.js';
 import { CheckPace, cpuWait, ScanPace } from './scan-pace.js';
 import type { Setup } from './setup.js';
 import { ProcSearch, writtenNow } from './writers.js';
@@ -47,7 +49,10 @@ export class DueFiles {
   #isDrained = false;
   /** When the last scan began, in Unix milliseconds. */
   #scannedAt = 0;
-  readonly #skipped = new Set<string>();
+  /** The skipped names, each with a message if a disk error is the cause. */
+  readonly #skipped = new Map<string, string | undefined>();
+  /** Undefined under `--once`, which must not wait for a disk. */
+  readonly #hidden: HiddenFiles | undefined;
   #holdsFailedFile = false;
   readonly #pace = new ScanPace();
   readonly #checkPace = new CheckPace();
@@ -59,6 +64,7 @@ export class DueFiles {
     private readonly records: Records,
   ) {
     this.#settleTracker = new SettleTracker(setup.options.settle);
+    this.#hidden = setup.options.once === true ? undefined : new HiddenFiles(setup.folder);
   }
 
   get skippedCount(): number {
@@ -70,13 +76,14 @@ export class DueFiles {
     return this.#holdsFailedFile;
   }
 
-  /** Why each file waits that will be tried again much later. `next` does not count those files. */
-  get resting(): Delay[] {
-    return [...this.#cooldowns].flatMap(([identity, cooldown]) => {
+  /** One entry for each file that is left although it is not due: it rests for an hour, or its disk hides it. */
+  heldBack(running: ReadonlySet<string>): (Delay | undefined)[] {
+    const resting = [...this.#cooldowns].flatMap(([identity, cooldown]) => {
       const { name } = cooldown;
       const file = this.#due.has(name) || this.#growing.has(name) ? undefined : statFile(this.setup.folder, name);
       return file !== undefined && this.records.identities.of(file) === identity ? cooldown : [];
     });
+    return [...resting, ...(this.#hidden?.delays(running) ?? [])];
   }
 
   /** The time until the next scan is allowed. Scans are spaced out to limit their cost, see scan-pace.ts. */
@@ -169,8 +176,10 @@ export class DueFiles {
     for (const file of this.#due.values()) {
       if (chosen.length >= slots) break;
       if (running.has(file.name)) continue;
-      if (!isAsListed(file)) this.#putBack(file);
-      else if (!this.#acceptOwnEdit(file)) chosen.push(file);
+      if (!isAsListed(file)) {
+        this.#putBack(file);
+        this.#hidden?.add(file);
+      } else if (!this.#acceptOwnEdit(file)) chosen.push(file);
     }
     const written = await writtenNow(chosen, this.#leases, this.#search);
     if (written.size === 0) return chosen;
@@ -243,7 +252,8 @@ export class DueFiles {
       if (reporter.isNews(file, reason)) reporter.report({ event: 'skipped', file, reason });
     }
     for (const name of [...links, ...unnamed, ...[...skipped, ...earlier].map(({ file }) => file)])
-      this.#skipped.add(name);
+      this.#skipped.set(name, undefined);
+    for (const each of skipped) if (each.isDiskFault) this.#skipped.set(each.file, skippedText(each));
   }
 
   /**
@@ -264,8 +274,10 @@ export class DueFiles {
     // Check a newly due file even if none can begin, so that a stalled upload does not count as waiting.
     const unchecked = slots > 0 ? fresh : fresh.filter(({ name }) => !this.#due.has(name));
     // Store the listing before the `await` below, because a job may end meanwhile and update `#due`.
+    const wasDue = this.#due;
     this.#due = new Map(still.map((file) => [file.name, file]));
     this.#growing = new Map(open.filter(({ name }) => !this.#due.has(name)).map((file) => [file.name, file]));
+    this.#noteHidden(wasDue);
     const waited = cpuWait();
     const written = await writtenNow(unchecked, this.#leases, this.#search);
     const waitedMs = waited();
@@ -276,6 +288,14 @@ export class DueFiles {
     if (arrivals[0] !== undefined)
       reporter.report({ event: 'arrived', file: arrivals[0].name, more: arrivals.length - 1 });
     return waitedMs;
+  }
+
+  #noteHidden(wasDue: ReadonlyMap<string, WatchedFile>): void {
+    for (const file of wasDue.values()) if (!this.#due.has(file.name)) this.#hidden?.add(file);
+    this.#hidden?.update(this.#skipped, (file) => {
+      if (this.#due.has(file.name) || this.#isSettled(file)) return 'seen';
+      return this.#growing.get(file.name)?.mark === file.mark ? 'settling' : undefined;
+    });
   }
 
   #dropIfSettled(name: string): void {

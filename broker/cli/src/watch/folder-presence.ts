@@ -5,7 +5,7 @@ import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { makeFolder } from '@reelhost/daemon/fs/durable-names';
 import { unmountedReason } from '@reelhost/daemon/platform/mount-points';
 import { expandHome, isFolder, type PathOptions } from '../config/paths.js';
-import { OutMount } from './out-mount.js';
+import { OutMount, unmountedText } from './out-mount.js';
 import { stateFolderOf } from './watch-state.js';
 
 /**
@@ -51,10 +51,7 @@ export class FolderPresence {
     // The owner declares that the unmounted disk is no longer used by putting a file into its empty mount point.
     const isRetired = this.#waitsForMount && unmounted !== undefined;
     this.#waitsForMount = unmounted?.isEmpty === true;
-    if (unmounted?.isEmpty === true) {
-      const advice = `mount it, or put any file into ${unmounted.path} if you no longer use that disk`;
-      return { which: 'out', reason: `nothing is mounted on ${unmounted.path}, which held ${out}; ${advice}` };
-    }
+    if (unmounted?.isEmpty === true) return { which: 'out', reason: unmountedText(unmounted.path, out) };
     const reason = wasThere ? undefined : unmountedReason(out);
     if (reason !== undefined) return { which: 'out', reason };
     try {

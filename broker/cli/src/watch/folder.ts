@@ -7,6 +7,7 @@ import { type BigIntStats, type Dirent, lstatSync, readdirSync, statfsSync, stat
 import { dirname, join } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
 import { markOf } from '@reelhost/daemon/contracts/local-run';
+import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { nameMatcher } from '../core/name-patterns.js';
 import { hasExtension, isDerived, isHousekeeping, isMedia, isSidecar, stemOf, whyNotEncoded } from './file-kinds.js';
 
@@ -66,6 +67,8 @@ export interface Skipped {
   readonly reason: string;
   /** Whether an error has kept the entry from being read, so that it may be or hold a file that the watch takes. */
   readonly isUnreadable?: boolean;
+  /** Whether that error is one of a failing disk or share. */
+  readonly isDiskFault?: boolean;
 }
 
 export const NEEDS_SUBFOLDERS = 'it is a folder; add --subfolders';
@@ -145,7 +148,8 @@ export function scanFolder(
       if (file === '.') throw error;
       // A subfolder may disappear during the scan, or belong to another user.
       const { code } = error as NodeJS.ErrnoException;
-      if (code !== 'ENOENT') skipped.push({ file, reason: `it cannot be read (${code})`, isUnreadable: true });
+      const reason = `it cannot be read (${code})`;
+      if (code !== 'ENOENT') skipped.push({ file, reason, isUnreadable: true, isDiskFault: isDiskError(error) });
     }
   };
   const visit = (within: string, stats: BigIntStats, examines: Reread['examines'] = () => true): undefined => {

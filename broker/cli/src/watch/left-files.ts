@@ -14,7 +14,7 @@ import type { Feed } from './feed.js';
 import { isRemote } from './folder.js';
 import type { WatchPaths } from './folder-presence.js';
 import { digest } from './identity.js';
-import { isEmptyFolder, mountPoints } from './out-mount.js';
+import { isEmptyFolder, mountPoints, unmountedText } from './out-mount.js';
 import type { WatchOptions } from './setup.js';
 
 /** How long files that have come back may take to count again, beyond `--settle`. It exceeds a share's settle time. */
@@ -63,8 +63,7 @@ export class LeftFiles {
   unmountedReason(folder: string): string | undefined {
     const mount = this.#mount;
     if (this.count === 0 || mount === null || mountPoints().includes(mount) || !isEmptyFolder(mount)) return undefined;
-    const advice = `mount it, or put any file into ${mount} if you no longer use that disk`;
-    return `nothing is mounted on ${mount}, which held ${folder}; ${advice}`;
+    return unmountedText(mount, folder);
   }
 
   /**

@@ -63,6 +63,12 @@ export class OutMount {
   }
 }
 
+/** Tells the owner what to do about an empty mount point. */
+export function unmountedText(mount: string, content: string): string {
+  const advice = `mount it, or put any file into ${mount} if you no longer use that disk`;
+  return `nothing is mounted on ${mount}, which held ${content}; ${advice}`;
+}
+
 export function mountPoints(): string[] {
   return listMounts().map(({ path }) => path);
 }

@@ -166,7 +166,7 @@ class Watcher {
   }
 
   #publish(): void {
-    const delays = [this.#held, ...this.#backlog.resting];
+    const delays = [this.#held, ...this.#backlog.heldBack(this.#jobs.names)];
     const delay = delays.find((each) => each?.isDiskFault) ?? delays.find(Boolean);
     this.left.publish(this.setup.folder, this.#jobs.size, delay);
   }
@@ -202,7 +202,7 @@ class Watcher {
         this.#requireFolders();
         throw error;
       });
-      const others = running.size + this.#backlog.resting.length;
+      const others = running.size + this.#backlog.heldBack(running).length;
       if (others + work.ready.length + work.waiting < this.left.count && options.once !== true) {
         // Files have gone without a job, perhaps with their disk.
         this.#requireFolders();

@@ -1,0 +1,56 @@
+/**
+ * Remembers the due files that have gone with a disk that was mounted on a subfolder, or that a disk error hides. They
+ * are still left, but delay no other file. left-files.ts handles a loss of the whole folder.
+ */
+import { dirname } from 'node:path';
+import { liesOnMount } from '@reelhost/daemon/platform/mounts';
+import type { Delay } from './disk-faults.js';
+import { entries, type WatchedFile } from './folder.js';
+import { mountPoints, unmountedText } from './out-mount.js';
+
+interface Hidden {
+  readonly file: WatchedFile;
+  readonly mount: string | undefined;
+  /** Undefined until the next scan, and while a file that has come back settles again. */
+  delay?: Delay | undefined;
+}
+
+export class HiddenFiles {
+  readonly #files = new Map<string, Hidden>();
+  /** The mount points below the watched folder, as of the last scan. */
+  #mounts: readonly string[] = [];
+
+  constructor(private readonly folder: string) {}
+
+  /** Returns one entry for each hidden file that is not `running`. */
+  delays(running: ReadonlySet<string>): (Delay | undefined)[] {
+    return [...this.#files.values()].filter(({ file }) => !running.has(file.name)).map(({ delay }) => delay);
+  }
+
+  /** Records that a due file is no longer as it was listed. The next `update` looks for the cause. */
+  add(file: WatchedFile): void {
+    this.#files.set(file.name, { file, mount: this.#mounts.findLast((path) => liesOnMount(file.path, path)) });
+  }
+
+  /**
+   * Call this after each scan. It forgets the files that were simply removed or changed, or are due again.
+   * @param diskErrors the reason for each file or subfolder that a disk error has kept from being read
+   * @param stateOf `seen` for a file that is due or finished, and `settling` for one that is back unchanged
+   */
+  update(
+    diskErrors: ReadonlyMap<string, string | undefined>,
+    stateOf: (file: WatchedFile) => 'seen' | 'settling' | undefined,
+  ): void {
+    this.#mounts = mountPoints().filter((path) => path !== this.folder && liesOnMount(path, this.folder));
+    const lost = new Set([...this.#files.values()].flatMap(({ mount }) => mount ?? []));
+    for (const path of lost) if (this.#mounts.includes(path) || entries(path).length > 0) lost.delete(path);
+    for (const [name, hidden] of this.#files) {
+      const { file, mount } = hidden;
+      let reason = mount !== undefined && lost.has(mount) ? unmountedText(mount, 'watched files') : undefined;
+      for (let at = name; at !== '.'; at = dirname(at)) reason ??= diskErrors.get(at);
+      const state = stateOf(file);
+      if (state === 'seen' || (reason ?? state) === undefined) this.#files.delete(name);
+      hidden.delay = reason === undefined ? undefined : { reason, isDiskFault: true };
+    }
+  }
+}
