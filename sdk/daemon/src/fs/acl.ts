@@ -6,13 +6,14 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import type { Stats } from 'node:fs';
-import type { FileHandle } from 'node:fs/promises';
+import { constants, type Stats } from 'node:fs';
+import { type FileHandle, open, realpath } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
 import { systemProgram } from '../platform/system-folders.js';
 
 /** A tool reaches the target through its descriptor, so nobody can swap the target for a link. */
 const TARGET = '/proc/self/fd/3';
+const CP_OPTIONS = ['--attributes-only', '--preserve=mode,xattr'];
 /** The number of the system call `getxattr`. That of `listxattr` is higher by 3. */
 const GETXATTR: Partial<Record<NodeJS.Architecture, number>> = { x64: 191, arm64: 8, riscv64: 8, loong64: 8 };
 /** Prints a letter of {@link Attributes} for each path on its input. 61 is ENODATA, and 95 is ENOTSUP. */
@@ -46,12 +47,8 @@ export async function copyAcl(
 ): Promise<'copied' | 'none' | 'failed'> {
   if (process.platform !== 'linux') return 'none';
   const succeeds = async (name: string, ...args: string[]): Promise<boolean> =>
-    (await outputOf(name, args, { target })) !== undefined;
-  if (isSameGroup) {
-    isGnuCp ||= (await outputOf('cp', ['--version'], {}))?.includes('GNU coreutils') === true;
-    if (isGnuCp && (await succeeds('cp', '--attributes-only', '--preserve=mode,xattr', source.path, TARGET)))
-      return 'copied';
-  }
+    (await outputOf(name, args, { files: [target] })) !== undefined;
+  if (isSameGroup && (await hasGnuCp()) && (await succeeds('cp', ...CP_OPTIONS, source.path, TARGET))) return 'copied';
   const entries = (await outputOf('getfacl', ['-cnEp', source.path], {}))?.trim().split('\n');
   if (entries !== undefined) {
     // Linux ignores an ACL whose mask is empty.
@@ -61,6 +58,34 @@ export async function copyAcl(
       return hasAcl ? 'copied' : 'none';
   }
   return (await attributesOf([source.path, TARGET], target)).includes('a') ? 'failed' : 'none';
+}
+
+/**
+ * Does what {@link copyAcl} does, with one process for several targets that have the groups of their sources.
+ *
+ * cp takes several sources only with a folder in which each target has its source's name. So each source is opened
+ * here, and cp gets the target under the same descriptor number.
+ * @returns whether all are `copied`. Otherwise each still needs {@link copyAcl}
+ */
+export async function copyAclsTogether(pairs: readonly { source: AclSource; target: FileHandle }[]): Promise<boolean> {
+  if (process.platform !== 'linux' || pairs.length < 2 || !(await hasGnuCp())) return false;
+  const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+  const sources = await Promise.all(pairs.map(({ source }) => open(source.path, flags).catch(() => undefined)));
+  try {
+    const own = await realpath('/proc/self/fd').catch(() => undefined);
+    if (own === undefined || !sources.every((source) => source !== undefined)) return false;
+    const files: (FileHandle | undefined)[] = [];
+    for (const [at, { fd }] of sources.entries()) files[fd - 3] = pairs[at]?.target;
+    const paths = sources.map(({ fd }) => `${own}/${fd}`);
+    return (await outputOf('cp', [...CP_OPTIONS, ...paths, '/proc/self/fd/'], { files })) !== undefined;
+  } finally {
+    await Promise.allSettled(sources.map((source) => source?.close()));
+  }
+}
+
+async function hasGnuCp(): Promise<boolean> {
+  isGnuCp ||= (await outputOf('cp', ['--version'], {}))?.includes('GNU coreutils') === true;
+  return isGnuCp;
 }
 
 /**
@@ -76,7 +101,7 @@ export async function withoutAttributes(folders: readonly string[], names: reado
 async function attributesOf(paths: readonly string[], target?: FileHandle): Promise<Attributes[]> {
   const call = process.platform === 'linux' ? GETXATTR[process.arch] : undefined;
   const args = ['-e', LIST_ATTRIBUTES, String(call)];
-  const letters = call === undefined ? '' : await outputOf('perl', args, { target, input: paths.join('\0') });
+  const letters = call === undefined ? '' : await outputOf('perl', args, { files: [target], input: paths.join('\0') });
   return paths.map((_, at) => (letters?.[at] ?? 'a') as Attributes);
 }
 
@@ -92,16 +117,17 @@ function forOtherGroup(entries: readonly string[], gid: number): string[] {
   return [...named, `group::${shared.join('') || '-'}`];
 }
 
-/** Runs a system tool with `target` open as {@link TARGET}. @returns undefined if the tool is missing or fails */
+/** Runs a system tool with `files` open as the descriptors from 3 on. @returns undefined if the tool is missing or fails */
 async function outputOf(
   name: string,
   args: readonly string[],
-  { target, input }: { target?: FileHandle | undefined; input?: string },
+  { files = [], input }: { files?: readonly (FileHandle | undefined)[]; input?: string },
 ): Promise<string | undefined> {
   const program = systemProgram(name);
   if (program === undefined) return undefined;
   try {
-    const child = spawn(program, args, { env: {}, stdio: ['pipe', 'pipe', 'ignore', target?.fd ?? 'ignore'] });
+    const passed = Array.from(files, (file) => file?.fd ?? ('ignore' as const));
+    const child = spawn(program, args, { env: {}, stdio: ['pipe', 'pipe', 'ignore', ...passed] });
     // A tool that ends without reading its input tells the outcome by its exit code.
     child.stdin?.on('error', () => undefined).end(input);
     const [[code], output] = await Promise.all([once(child, 'close'), child.stdout && text(child.stdout)]);

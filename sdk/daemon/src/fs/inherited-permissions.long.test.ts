@@ -30,16 +30,15 @@ const FILES = {
 };
 const WITH_ACL = ['granting', 'denying', 'denyingGroups', 'belowDefault'];
 const REPLACE = `import { renameSync, writeFileSync } from 'node:fs';
-import { inheritPermissions } from './dist/fs/inherited-permissions.js';
+import { inheritTogether } from './dist/fs/inherited-permissions.js';
 const [uid, gid] = process.argv[2].split(':').map(Number);
 process.setgroups([]);
 process.setgid(gid);
 process.setuid(uid);
-for (const name of process.argv.slice(3)) {
-  writeFileSync(name + '/new', 'new');
-  await inheritPermissions(name + '/new', name + '/old');
-  renameSync(name + '/new', name + '/old');
-}`;
+const heirs = process.argv.slice(3).map((name) => ({ file: name + '/new', replaced: name + '/old' }));
+for (const { file } of heirs) writeFileSync(file, 'new');
+for (const some of process.env.ALONE ? heirs.map((heir) => [heir]) : [heirs]) await inheritTogether(some);
+for (const { file, replaced } of heirs) renameSync(file, replaced);`;
 
 const sh = (script: string, cwd: string) => execFileSync('sh', ['-ec', script], { cwd, encoding: 'utf8' });
 const as = (user: string) => `setpriv --reuid ${user.replace(':', ' --regid ')} --clear-groups`;
@@ -55,7 +54,7 @@ function accessTo(folder: string) {
 }
 
 /** Replaces each of `FILES` on a host whose `cp` is the program `cp`, and which lacks the programs `missing`. */
-async function replaceAll(cp: string, missing: string[], user = '0:0') {
+async function replaceAll(cp: string, missing: string[], user = '0:0', variable = '') {
   const dir = await scope.tempDir('acl');
   chmodSync(dir, 0o755);
   // Another user may not be able to read the checkout or this Node, so the program starts as root.
@@ -73,7 +72,7 @@ async function replaceAll(cp: string, missing: string[], user = '0:0') {
     `mount --bind "$(command -v ${cp})" /usr/bin/cp`,
     ...missing.map((name) => `mount --bind /dev/null /usr/bin/${name}`),
   ];
-  const script = `${mounts.join('; ')}; "${process.execPath}" replace.js ${user} ${Object.keys(FILES).join(' ')}`;
+  const script = `${mounts.join('; ')}; ${variable} "${process.execPath}" replace.js ${user} ${Object.keys(FILES).join(' ')}`;
   const said = execFileSync('unshare', ['--mount', 'sh', '-ec', `${script} 2>&1`], { cwd: dir, encoding: 'utf8' });
   return before.map((file) => {
     const path = `${dir}/${file.name}/old`;
@@ -94,6 +93,11 @@ describe.runIf(requires('root', 'mount', ...TOOLS))('a file that replaces anothe
     ['busybox', ['perl']],
   ])('gets its owner, group, mode and ACL, with %s and without %j', async (cp, missing) => {
     for (const { name, before, after } of await replaceAll(cp, missing)) expect(after, name).toEqual(before);
+  });
+
+  test('gets them also if it is the only file', async () => {
+    for (const { name, before, after } of await replaceAll('cp', [], '0:0', 'ALONE=1'))
+      expect(after, name).toEqual(before);
   });
 
   test.each(['coreutils', 'busybox'])(

@@ -4,8 +4,11 @@
  */
 import { constants } from 'node:fs';
 import { type FileHandle, open, realpath, stat } from 'node:fs/promises';
-import { copyAcl } from './acl.js';
+import { type AclSource, copyAcl, copyAclsTogether } from './acl.js';
 import { throwIfDiskError } from './disk-errors.js';
+
+/** How many files may each run a tool of their own at once. */
+const TOOLS_AT_ONCE = 8;
 
 let hasWarned = false;
 
@@ -16,35 +19,81 @@ export interface InheritOptions {
   readonly hasNoAttributes?: boolean;
 }
 
+/** A new file, and the path of the file that it will replace. */
+export interface Heir extends InheritOptions {
+  readonly file: string | FileHandle;
+  readonly replaced: string;
+}
+
+/** A new file that is private so far, and has the old file's group if it can. */
+interface Handover extends InheritOptions {
+  readonly target: FileHandle;
+  readonly source: AclSource & { readonly uid: number };
+  readonly isSameGroup: boolean;
+}
+
 /**
  * Gives `file` the owner, group, mode and ACL of the file `replaced`, but no set-ID bit. It does nothing unless
  * `replaced` is a regular file or a link to one.
  * @returns false if `file` could not get all of them: only root can give a file away, and some disks refuse all changes
  * @throws a disk error
  */
-export async function inheritPermissions(
+export function inheritPermissions(
   file: string | FileHandle,
   replaced: string,
   options: InheritOptions = {},
 ): Promise<boolean> {
-  if (typeof file === 'string') {
+  return inheritTogether([{ ...options, file, replaced }]);
+}
+
+/** Like {@link inheritPermissions}, for a few dozen files. They share one process that copies their ACLs. */
+export async function inheritTogether(heirs: readonly Heir[]): Promise<boolean> {
+  const opened: FileHandle[] = [];
+  const begin = async (heir: Heir): Promise<Handover | undefined> => {
+    if (typeof heir.file !== 'string') return beginHandover(heir.file, heir);
     // Follow no link, because in a shared folder another user could have replaced the file with one.
-    const handle = await open(file, constants.O_RDONLY | constants.O_NOFOLLOW);
-    return await inheritPermissions(handle, replaced, options).finally(() => handle.close());
+    const handle = await open(heir.file, constants.O_RDONLY | constants.O_NOFOLLOW);
+    opened.push(handle);
+    return beginHandover(handle, heir);
+  };
+  try {
+    const handovers = (await allEnded(heirs.map(begin))).filter((handover) => handover !== undefined);
+    const forCp = handovers.filter(({ isSameGroup, hasNoAttributes }) => isSameGroup && !hasNoAttributes);
+    const copied = new Set((await copyAclsTogether(forCp)) ? forCp : []);
+    const finish = (handover: Handover): Promise<boolean> => finishHandover(handover, copied.has(handover));
+    const results: boolean[] = [];
+    for (let at = 0; at < handovers.length; at += TOOLS_AT_ONCE)
+      results.push(...(await allEnded(handovers.slice(at, at + TOOLS_AT_ONCE).map(finish))));
+    return results.every(Boolean);
+  } finally {
+    await Promise.all(opened.map((handle) => handle.close()));
   }
-  const path = await realpath(replaced).catch(throwIfDiskError);
+}
+
+/** Like `Promise.all`, but throws only when no work on a file is left. */
+async function allEnded<Result>(work: readonly Promise<Result>[]): Promise<Result[]> {
+  await Promise.allSettled(work);
+  return Promise.all(work);
+}
+
+async function beginHandover(target: FileHandle, heir: Heir): Promise<Handover | undefined> {
+  const path = await realpath(heir.replaced).catch(throwIfDiskError);
   const old = path === undefined ? undefined : await stat(path).catch(throwIfDiskError);
-  if (path === undefined || old?.isFile() !== true) return true;
-  const { adapt = (mode) => mode, hasNoAttributes } = options;
+  if (path === undefined || old?.isFile() !== true) return undefined;
+  const { uid, gid, mode } = old;
+  await target.chmod(0o600).catch(throwIfDiskError);
+  await target.chown(-1, gid).catch(() => undefined);
+  return { ...heir, target, source: { path, uid, gid, mode }, isSameGroup: (await target.stat()).gid === gid };
+}
+
+async function finishHandover(handover: Handover, isCopied: boolean): Promise<boolean> {
+  const { target: file, source: old, isSameGroup, adapt = (mode) => mode, hasNoAttributes } = handover;
   const wanted = adapt(old.mode & 0o777);
-  await file.chmod(0o600).catch(throwIfDiskError);
-  await file.chown(-1, old.gid).catch(() => undefined);
-  const isSameGroup = (await file.stat()).gid === old.gid;
-  const acl = hasNoAttributes ? 'none' : await copyAcl({ path, gid: old.gid, mode: old.mode }, file, isSameGroup);
+  const acl = isCopied ? 'copied' : hasNoAttributes ? 'none' : await copyAcl(old, file, isSameGroup);
   const mode = acl === 'failed' ? wanted & 0o700 : acl === 'none' && !isSameGroup ? forOtherGroup(wanted) : wanted;
   if (acl === 'failed' && mode !== wanted && !hasWarned) {
     hasWarned = true;
-    const problem = `only its owner can use the new ${path}, because the ACL of a replaced file could not be read or copied`;
+    const problem = `only its owner can use the new ${old.path}, because the ACL of a replaced file could not be read or copied`;
     process.emitWarning(`${problem}; if getfacl or setfacl is missing, install the package acl`);
   }
   // Change only a mode that differs, because a server may rewrite an NFSv4 ACL at any `chmod`.

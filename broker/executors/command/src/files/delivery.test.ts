@@ -110,6 +110,26 @@ test.runIf(requires('program:setfacl', 'perl'))(
   },
 );
 
+test.runIf(requires('program:setfacl', 'perl'))('100 files with different ACLs share a few processes', async () => {
+  const { dir, delivery } = await prepared();
+  const staging = await delivery.open();
+  const names = Array.from({ length: 100 }, (_, at) => `a${at}.png`);
+  for (const name of names) {
+    writeFileSync(`${dir}/done/${name}`, 'old');
+    writeFileSync(`${staging}/${name}`, name);
+  }
+  const options = { cwd: `${dir}/done`, encoding: 'utf8' } as const;
+  const input = names.map((name, at) => `# file: ${name}\nu::rw\nu:${4000 + at}:r\ng::-\nm::r\no::-\n\n`).join('');
+  execFileSync('setfacl', ['--restore=-'], { ...options, input });
+  const acls = () => execFileSync('getfacl', ['-n', ...names], options);
+  const [before, onSpawn] = [acls(), vi.fn()];
+  expect(before).toContain('user:4099:r--');
+  subscribe('child_process', onSpawn);
+  await delivery.commit().finally(() => unsubscribe('child_process', onSpawn));
+  expect([acls(), names.map((name) => readFileSync(`${dir}/done/${name}`, 'utf8'))]).toEqual([before, names]);
+  expect(onSpawn.mock.calls.length).toBeLessThan(10);
+});
+
 test("the sender's umask decides the mode of a new output, but not of one that replaces a file", async () => {
   const { dir } = await prepared();
   chmodSync(`${dir}/done/a.txt`, 0o664);

@@ -8,15 +8,15 @@ import { chmod, lstat, readdir, realpath } from 'node:fs/promises';
 import { withoutAttributes } from '@reelhost/daemon/fs/acl';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { replaceFile } from '@reelhost/daemon/fs/file-replacement';
-import { inheritPermissions } from '@reelhost/daemon/fs/inherited-permissions';
+import { type Heir, inheritTogether } from '@reelhost/daemon/fs/inherited-permissions';
 import { haveSameBytes } from '@reelhost/daemon/fs/same-bytes';
 import { TaskError } from '@reelhost/sdk';
 import { decideReplacement, type ExistingFile, type ReplaceRules, replacingMode } from './existing-file.js';
 import type { InputSet } from './input-guard.js';
 import type { ReplacedFiles } from './replaced-files.js';
 
-/** Several files get their permissions at once, because each may need a process. */
-const FILES_AT_ONCE = 8;
+/** This many files get their permissions together, and so are open at once. */
+const FILES_AT_ONCE = 32;
 
 /** Paths to the staging folder (`from`) and to the folder of `out` (`to`). */
 export interface Places {
@@ -76,19 +76,17 @@ export class OutputMoves {
     const { from, to } = this.places;
     const names = moves.map(({ name }) => name);
     const plain = await withoutAttributes([await realpath(from), await realpath(to)], names);
-    const inherit = async ({ name, existing, ownMode = 0o666 }: Move): Promise<boolean> => {
+    const heirOf = async ({ name, existing, ownMode = 0o666 }: Move): Promise<Heir[]> => {
       const adapt = (mode: number): number => replacingMode(ownMode, mode);
       const { uid, gid, mode } = await lstat(from + name);
       const isAlike = uid === existing?.uid && gid === existing.gid && (mode & 0o7777) === adapt(existing.mode & 0o777);
-      if (isAlike && plain.has(name)) return true;
+      if (isAlike && plain.has(name)) return [];
       // Make the output readable for its owner, who must open it.
       if ((ownMode & 0o400) === 0) await chmod(from + name, 0o600).catch(throwIfDiskError);
-      return await inheritPermissions(from + name, to + name, { adapt, hasNoAttributes: plain.has(name) });
+      return [{ file: from + name, replaced: to + name, adapt, hasNoAttributes: plain.has(name) }];
     };
-    for (let at = 0; at < moves.length; at += FILES_AT_ONCE) {
-      const results = await Promise.allSettled(moves.slice(at, at + FILES_AT_ONCE).map(inherit));
-      for (const result of results) if (result.status === 'rejected') throw result.reason;
-    }
+    for (let at = 0; at < moves.length; at += FILES_AT_ONCE)
+      await inheritTogether((await Promise.all(moves.slice(at, at + FILES_AT_ONCE).map(heirOf))).flat());
   }
 
   /** Makes all backups before the first move, so that no output moves if a backup fails. */
