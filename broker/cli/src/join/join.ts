@@ -10,6 +10,8 @@ import { requireCurrentUp } from '../client/connect/connection.js';
 import { refuseOldHost } from '../client/health/broker-status.js';
 import { patienceOf } from '../client/host/patience.js';
 import { askUp } from '../client/host/requests.js';
+import { readBridgeStatus } from '../client/state-dir/bridge-status.js';
+import { isUpAlive, readUpStatus } from '../client/state-dir/status-file.js';
 import { readConfig } from '../config/config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { expandHome, hostPaths } from '../config/paths.js';
@@ -18,7 +20,6 @@ import { runningUp } from '../host/running-up.js';
 import { installService } from '../service/service.js';
 import { writeConfig } from '../setup/config-file.js';
 import { checkComputer, printReadiness } from '../setup/setup.js';
-import { readHostStatus } from '../status/host-status.js';
 import { type ColorFlag, print, printJson, printNotice } from '../terminal/terminal.js';
 import { up } from '../up/up.js';
 import { joinAsSender, senderInvitation } from './as-sender.js';
@@ -136,8 +137,8 @@ function readStore(text: string): string {
 
 async function start({ places, say }: JoinRequest, { platform }: Joined, isChanged: boolean): Promise<number> {
   const { stateDir, file, bridge } = await readConfig(places);
-  const { up: running, troubles } = await readHostStatus({ stateDir });
-  if (running?.alive !== true || running.config === LOCAL_HOST) {
+  const running = readUpStatus(stateDir);
+  if (running === null || !isUpAlive(running) || running.config === LOCAL_HOST) {
     say('Starting the host. Ctrl-C stops it; "reelhost service install" keeps it running.');
     return await up({ config: file });
   }
@@ -145,7 +146,8 @@ async function start({ places, say }: JoinRequest, { platform }: Joined, isChang
   await refuseOldHost(host.socket);
   if (bridge?.gateway?.startsWith('ws:') === true && !bridge.insecure_dev)
     requireCurrentUp(stateDir, 'a gateway without TLS');
-  if (!isChanged && troubles.some(({ code }) => code === 'bridge_revoked')) {
+  const { alive, state } = await readBridgeStatus(stateDir);
+  if (!isChanged && alive && state === 'revoked') {
     // Restart the bridge, because it waits minutes before reconnecting once the gateway has revoked its device. A
     // reload would not restart it, since the configuration is unchanged.
     await askUp(stateDir, host.up, { type: 'restart', name: 'bridge', patience: patienceOf({}) });
