@@ -14,7 +14,7 @@ task = "note"
 settle_sec = 1
 `;
 
-test('pause, reload, stop and the filters reach the host', async ({ owner }) => {
+test('pause, reload, stop, the filters and a watch started by hand reach the host', async ({ owner }) => {
   for (const folder of [`${owner.dir}/in`, owner.places.stateDir]) mkdirSync(folder, { recursive: true });
   const up = await owner.up(CONFIG);
   try {
@@ -23,6 +23,11 @@ test('pause, reload, stop and the filters reach the host', async ({ owner }) => 
     for (const name of ['a', 'b', 'c']) owner.write(`in/${name}`, 'text');
     await eventually(async () => expect(await owner.ok('status')).toContain('3 files left'));
     expect((await owner.run('priority', '5', '--task', 'note')).err).toContain('further files');
+    for (const name of ['d', 'e']) owner.write(`hand/${name}`, 'text');
+    const watch = owner.start('watch', 'hand', '--task', 'note', '--settle', '50ms');
+    await eventually(async () => expect(await owner.ok('status')).toContain('/hand, 2 files left'));
+    watch.child.kill();
+    await watch.ended;
     await owner.ok('reload');
     await owner.ok('stop', '--wait');
   } finally {

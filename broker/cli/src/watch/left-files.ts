@@ -4,8 +4,10 @@
  * Files that cannot be seen are still left. So the last count stays while the folder is missing or unmounted, and
  * afterwards until the files have settled again. A `[[watch]]` also keeps it across a restart.
  */
+import { statSync } from 'node:fs';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run-task';
 import { liesOnMount } from '@reelhost/daemon/platform/mounts';
+import { locateHost } from '../client/host/locate-host.js';
 import { readWatchStatus, sweepWatchStatuses, writeWatchStatus } from '../client/state-dir/watch-status.js';
 import { runningHost } from '../config/paths.js';
 import type { Delay } from './disk-faults.js';
@@ -19,6 +21,23 @@ import type { WatchOptions } from './setup.js';
 
 /** How long files that have come back may take to count again, beyond `--settle`. It exceeds a share's settle time. */
 const RETURN_MS = 120_000;
+
+/**
+ * Returns the state directory in which the host looks for the count. A watch that was started by hand asks the broker,
+ * because the configuration may name another one than the watch's own.
+ */
+export async function statusDirOf(options: WatchOptions): Promise<string> {
+  const own = runningHost(options).stateDir;
+  if (options.attached === true) return own;
+  const { stateDir = own } = await locateHost(options);
+  try {
+    // Root must not leave its files in another user's state directory.
+    return statSync(stateDir).uid === process.geteuid?.() ? stateDir : own;
+  } catch {
+    // The host runs in a container, or as another user.
+    return own;
+  }
+}
 
 export class LeftFiles {
   /** How many files this watch has finished or given up. */
@@ -38,9 +57,10 @@ export class LeftFiles {
     folder: string,
     feed: Feed,
     private readonly options: WatchOptions,
+    stateDir: string,
   ) {
     const { attached, out, ext, exclude, subfolders } = options;
-    this.#stateDir = runningHost(options).stateDir;
+    this.#stateDir = stateDir;
     this.#key = digest(attached === true ? [folder, out, feed.key, ext, exclude, subfolders] : crypto.randomUUID());
     const stored = readWatchStatus(this.#stateDir, this.#key);
     this.#total = stored?.watch.left ?? 0;

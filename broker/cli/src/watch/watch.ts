@@ -20,7 +20,7 @@ import { type Delay, isDiskFault } from './disk-faults.js';
 import type { Work } from './due-files.js';
 import { feedOf } from './feed.js';
 import { FolderPresence } from './folder-presence.js';
-import { LeftFiles } from './left-files.js';
+import { LeftFiles, statusDirOf } from './left-files.js';
 import { UnrecordedJobError } from './memory.js';
 import { mountPoints } from './out-mount.js';
 import { OutageCount } from './outage-count.js';
@@ -45,7 +45,7 @@ export async function watch(folder: string, words: readonly string[], options: W
   const reporter = reporterFor(options);
   watchParentPipe();
   if (options.attached === true) takeOwnerUmask();
-  const left = new LeftFiles(folder, feed, options);
+  const left = new LeftFiles(folder, feed, options, await statusDirOf(options));
   const outage = new OutageCount(left);
   const paths = await resolvePaths(folder, { feed, options, reporter }, async (expected, reason, isOutMissing) => {
     await outage.update({ ...expected, feed, options, reporter }, new Set(), isOutMissing);
