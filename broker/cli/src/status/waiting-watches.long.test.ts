@@ -1,6 +1,16 @@
 /** What `status`, `health`, the notices and the filters say about the files that a watch has left. */
 import { execFileSync } from 'node:child_process';
-import { closeSync, mkdirSync, openSync, readdirSync, renameSync, statSync, symlinkSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { FaultyDisk, requires, Scope } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
@@ -231,6 +241,23 @@ describe.runIf(requires('faulty-disk'))('on a share', () => {
       expect([await codes(owner), owner.runs().sort()]).toEqual([[], ['a', 'b', 'first', 'second']]);
     },
   );
+
+  withShare('a subfolder that is moved, emptied or removed holds nothing back', async ({ owner, mount }) => {
+    mkdirSync(join(owner.dir, 'in/old'), { recursive: true });
+    const disk = await mount('in/old/disk');
+    await owner.up(`${TASK}${WATCH}subfolders = true\n`);
+    await addThreeFiles(owner);
+    for (const name of ['moved/d', 'emptied/e', 'old/disk/f', 'old/disk/g']) owner.write(`in/${name}`, 'good');
+    await untilWatch(owner, { left: 7 });
+    move(owner, 'in/moved', 'moved');
+    owner.remove('in/emptied/e');
+    await untilWatch(owner, { left: 5, reason: null });
+    await disk.close();
+    await untilWatch(owner, { left: 5, reason: expect.stringContaining('nothing is mounted') });
+    rmSync(join(owner.dir, 'in/old'), { recursive: true });
+    await untilWatch(owner, { left: 3, reason: null });
+    expect(await codes(owner)).toEqual([]);
+  });
 
   withShare('a folder that fails with EIO holds its files back', async ({ owner, mount }) => {
     const disk = await mount('in');

@@ -5,12 +5,13 @@
 import { dirname } from 'node:path';
 import { liesOnMount } from '@reelhost/daemon/platform/mounts';
 import type { Delay } from './disk-faults.js';
-import { entries, type WatchedFile } from './folder.js';
-import { mountPoints, unmountedText } from './out-mount.js';
+import type { WatchedFile } from './folder.js';
+import { isEmptyFolder, mountPoints, unmountedText } from './out-mount.js';
 
 interface Hidden {
   readonly file: WatchedFile;
-  readonly mount: string | undefined;
+  /** The mount points between the watched folder and the file. */
+  readonly mounts: readonly string[];
   /** Undefined until the next scan, and while a file that has come back settles again. */
   delay?: Delay | undefined;
 }
@@ -29,7 +30,7 @@ export class HiddenFiles {
 
   /** Records that a due file is no longer as it was listed. The next `update` looks for the cause. */
   add(file: WatchedFile): void {
-    this.#files.set(file.name, { file, mount: this.#mounts.findLast((path) => liesOnMount(file.path, path)) });
+    this.#files.set(file.name, { file, mounts: this.#mounts.filter((path) => liesOnMount(file.path, path)) });
   }
 
   /**
@@ -42,11 +43,13 @@ export class HiddenFiles {
     stateOf: (file: WatchedFile) => 'seen' | 'settling' | undefined,
   ): void {
     this.#mounts = mountPoints().filter((path) => path !== this.folder && liesOnMount(path, this.folder));
-    const lost = new Set([...this.#files.values()].flatMap(({ mount }) => mount ?? []));
-    for (const path of lost) if (this.#mounts.includes(path) || entries(path).length > 0) lost.delete(path);
+    const lost = new Set([...this.#files.values()].flatMap(({ mounts }) => mounts));
+    // A mount point that is missing has been removed or moved, like any other subfolder.
+    for (const path of lost) if (this.#mounts.includes(path) || !isEmptyFolder(path)) lost.delete(path);
     for (const [name, hidden] of this.#files) {
-      const { file, mount } = hidden;
-      let reason = mount !== undefined && lost.has(mount) ? unmountedText(mount, 'watched files') : undefined;
+      const { file, mounts } = hidden;
+      const mount = mounts.find((path) => lost.has(path));
+      let reason = mount === undefined ? undefined : unmountedText(mount, 'watched files');
       for (let at = name; at !== '.'; at = dirname(at)) reason ??= diskErrors.get(at);
       const state = stateOf(file);
       if (state === 'seen' || (reason ?? state) === undefined) this.#files.delete(name);
