@@ -21,7 +21,7 @@ import {
 } from './job.js';
 
 /** What identifies a job before the gateway has given it an id. */
-type OrderKey = { readonly executionId: string; readonly purpose: string };
+type OrderKey = { readonly executionId: string; readonly stepId: string; readonly purpose: string };
 
 /** The file's content. */
 export interface StoredOpenJobs {
@@ -75,7 +75,7 @@ export class OpenJobs {
     purpose: string,
     retryOptions: RetryOptions,
   ): ReturnType<typeof createJob> {
-    const noted = { executionId: order.executionId, purpose };
+    const noted = { executionId: order.executionId, stepId: order.stepId, purpose };
     const key = keyOf(noted);
     this.#leftOrders.delete(key);
     this.#orders.set(key, noted);
@@ -170,7 +170,7 @@ export class OpenJobs {
   }
 }
 
-const keyOf = ({ executionId, purpose }: OrderKey): string => `${executionId}|${purpose}`;
+const keyOf = ({ executionId, stepId, purpose }: Json): string => JSON.stringify([executionId, stepId, purpose]);
 
 /** Returns the id of the job that the gateway has created for an order. It is the newest job of its execution. */
 async function findJob(api: GatewayApi, order: OrderKey, retryOptions: RetryOptions): Promise<string | undefined> {
@@ -178,6 +178,7 @@ async function findJob(api: GatewayApi, order: OrderKey, retryOptions: RetryOpti
   const { jobs = [] } = await get(`/jobs?${new URLSearchParams({ executionId: order.executionId, limit: '1' })}`);
   const [newest] = jobs as Json[];
   if (newest === undefined) return undefined;
-  const { id, purpose } = await get(`/jobs/${newest['id']}`);
-  return purpose === order.purpose ? String(id) : undefined;
+  const job = await get(`/jobs/${newest['id']}`);
+  // If the gateway has refused the order or never got it, the newest job belongs to other work.
+  return keyOf(job) === keyOf(order) ? String(job['id']) : undefined;
 }

@@ -24,9 +24,9 @@ const sendAndNote = async (openJobs) => {
   await send(openJobs);
   await vi.waitUntil(isNoted, 30_000);
 };
-/** A gateway whose only job has this purpose, and was cancelled by a caller who did not say who it is. */
-const withCancelled = (purpose) => {
-  const job = { id: 'sent', purpose, state: 'Cancelled', cancel: { why: 'cancelled' } };
+/** A gateway whose only job was cancelled by a caller who did not say who it is. */
+const withCancelled = (other) => {
+  const job = { id: 'sent', ...ORDER, purpose: 'work#2', ...other, state: 'Cancelled', cancel: { why: 'cancelled' } };
   return { call: async (_, path) => ({ status: 200, body: path.includes('?') ? { jobs: [job] } : job }) };
 };
 
@@ -49,12 +49,13 @@ test("the sender's own cancel after a late answer of the broker is not taken for
   await expect((await start(1)).settle(cancelledBy('sender'), {})).resolves.toBeUndefined();
 });
 
-test('an order without a reply is found again, and an earlier job of its execution is not taken for it', async () => {
+test('an order without a reply is found again, and no other job is taken for it', async () => {
   const openJobs = await start(1);
   await expect(send(openJobs, () => Promise.reject(new Error('away')))).rejects.toThrow('away');
   for (const each of [openJobs, await start(1)])
-    await expect(each.settle(withCancelled('work#2'), {})).rejects.toThrow('operator');
-  await expect((await start(1)).settle(withCancelled('work'), {})).resolves.toBeUndefined();
+    await expect(each.settle(withCancelled(), {})).rejects.toThrow('operator');
+  for (const other of [{ purpose: 'work' }, { stepId: 'other' }, { executionId: 'other' }])
+    await expect((await start(1)).settle(withCancelled(other), {})).resolves.toBeUndefined();
 });
 
 test('the wait for the broker ends with the job, and a refusal leaves no list', async () => {
