@@ -132,7 +132,8 @@ async function settle(client: BrokerClient, job: WatchedJob, order: KeepOrder): 
   // The program of a cancelled or timed-out job may still be writing, so its copies stay.
   if (ended?.state === 'cancelled' || ended?.error?.type === 'timeout') return;
   const endedAt = ended?.completed_at ?? 0;
-  const isLate = Date.now() - endedAt > PROMPT_MS;
+  // An end before this watch's start is always late, because a script can correct a result and start a watch at once.
+  const isLate = Date.now() - endedAt > PROMPT_MS || endedAt < performance.timeOrigin;
   await settleCopies(job, order, { hasFailed: ended?.state !== 'completed', endedAt: isLate ? endedAt : undefined });
 }
 
