@@ -97,9 +97,14 @@ export function withFolderCheck<T>(check: () => Promise<void>, work: () => Promi
   return folderCheck.run(check, work);
 }
 
+/** Calls the check of the enclosing {@link withFolderCheck}, if there is one. */
+export async function checkFolder(): Promise<void> {
+  await folderCheck.getStore()?.();
+}
+
 /** Creates a folder with its missing parents, and flushes the parent of each new folder to make it durable. */
 export async function makeFolder(path: string): Promise<void> {
-  await folderCheck.getStore()?.();
+  await checkFolder();
   const first = await mkdir(resolve(path), { recursive: true });
   if (first === undefined) return;
   for (let made = resolve(path); made.length >= first.length; made = dirname(made)) await flushFolder(dirname(made));

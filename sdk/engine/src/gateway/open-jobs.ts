@@ -6,7 +6,8 @@
  * moment hides a job. A failure to use the file never fails the work.
  */
 import { readFileSync, rmSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { access, rm } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { writeWholeAsync } from '@reelhost/daemon/fs/whole-file';
 import type { GatewayApi, Json, RetryOptions } from './gateway-api.js';
 import {
@@ -43,9 +44,11 @@ export class OpenJobs {
   #saved: Promise<void> = Promise.resolve();
   #savedText: string | undefined;
 
+  /** @param checkFolder throws if the file's missing folder must not be created */
   constructor(
     private readonly file?: string,
     private readonly round?: number,
+    private readonly checkFolder?: () => Promise<void>,
   ) {
     if (file === undefined) return;
     try {
@@ -158,8 +161,10 @@ export class OpenJobs {
       if (text === this.#savedText) return;
       this.#savedText = text;
       try {
-        if (jobs.length + orders.length === 0) rmSync(file, { force: true });
-        else await writeWholeAsync(file, text);
+        if (jobs.length + orders.length === 0) return rmSync(file, { force: true });
+        // An encode's list lies in its output folder, which must not be created in place of an unmounted disk.
+        await access(dirname(file)).catch(() => this.checkFolder?.());
+        await writeWholeAsync(file, text);
       } catch {
         // Remove the outdated list, or the next process could take a cancel of ours for the operator's.
         this.#savedText = undefined;

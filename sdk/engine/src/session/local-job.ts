@@ -1,5 +1,6 @@
 /** Passes what the engine client needs to know of the local job for which it works. */
 import { join } from 'node:path';
+import { checkFolder } from '../files/local-files.js';
 import { sleep } from '../gateway/gateway-api.js';
 import { OpenJobs } from '../gateway/open-jobs.js';
 import { hashOf } from '../restart/hash.js';
@@ -55,8 +56,8 @@ export async function localJob(
   const folder = folderOf(root ?? id);
   // `reelhost retry` raises `max_attempts`, and an automatic retry does not.
   const { max_attempts: round } = root === undefined ? view : await viewOf(root);
-  const openJobs =
-    round === undefined ? new OpenJobs() : new OpenJobs(folder && join(folder, `gateway-jobs-${key}`), round);
+  const file = folder && join(folder, `gateway-jobs-${key}`);
+  const openJobs = round === undefined ? new OpenJobs() : new OpenJobs(file, round, checkFolder);
   return { [LOCAL_JOB]: { title: view.named === true ? view.name : undefined, openJobs } };
 }
 
