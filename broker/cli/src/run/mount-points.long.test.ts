@@ -1,8 +1,8 @@
 /** The host and the commands run in private mount namespaces, in which a file of the test covers /etc/fstab. */
-import { mkdirSync, readdirSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { requires } from '@reelhost/fixtures/harness';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { requires, Scope, spawnReelhost, TestFleet, until } from '@reelhost/fixtures/harness';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { User } from '../../tests/user.js';
 
 const ENTER = 'mount --bind fstab /etc/fstab; mount --bind disk mounted; exec reelhost "$@"';
@@ -66,5 +66,30 @@ describe.runIf(requires('root', 'program:unshare'))('a new output folder', { tim
     expect(await copy('mounted/copies/a')).toMatchObject({ code: 0 });
     expect((await copy('nas/copies/a')).err).toContain('which /etc/fstab lists');
     expect(readdirSync(at('nas'))).toEqual([]);
+  });
+
+  test('is refused if the disk goes while an encode waits for a fleet', async () => {
+    const [scope, sender] = [new Scope(), new User()];
+    onTestFinished(() => sender.leave().finally(() => scope.close()), 90_000);
+    const fleet = await TestFleet.start(scope);
+    for (const name of ['disk', 'nas']) mkdirSync(join(sender.dir, name));
+    sender.write('fstab', `server:/share ${sender.dir}/nas nfs noauto 0 0\n`);
+    sender.write('token', fleet.token);
+    const script = `mount --bind fstab /etc/fstab; mount --bind disk nas; mkdir nas/films
+      export REELHOST_TOKEN=$(cat token)
+      id=$(reelhost run --detach --gateway "$1" -- -i "$2" -c:v libx264 nas/films/a.mp4)
+      until reelhost status | grep -q 'no runner'; do sleep 0.2; done
+      umount --lazy nas; touch unmounted
+      reelhost wait "$id" || :
+      reelhost stop --wait`;
+    const enter = ['--mount', '--propagation', 'private', 'sh', '-ec', script, 'sh', fleet.url, at('in/a.mp4')];
+    const { ended } = sender.spawn('unshare', ...enter);
+    await until(() => existsSync(join(sender.dir, 'unmounted')), { timeoutMs: 60_000 });
+    spawnReelhost(scope, ['up', '--config', join(fleet.stateDir, 'worker.toml')], {
+      env: { REELHOST_HOME: fleet.dir },
+    });
+    const { err } = await ended;
+    expect(readdirSync(join(sender.dir, 'nas'), { recursive: true }), err).toEqual([]);
+    expect(err).toContain('which /etc/fstab lists');
   });
 });

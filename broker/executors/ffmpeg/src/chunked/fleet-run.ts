@@ -78,7 +78,7 @@ export async function runOnFleet(fleet: FleetJob): Promise<PresetEnd> {
     // Check the output folder again, because a download may come hours later, and would create a missing folder.
     const checkFolder = async (): Promise<void> => {
       await coordinator.disks.wait([workplace.folder]);
-      requireOutFolder(coordinator.job.order);
+      requireOutFolder(coordinator.job.order, [workplace.folder]);
     };
     const local = await localJob(
       coordinator.job.context,
