@@ -1,7 +1,7 @@
 /** A container ends with its job or its executor, on a real engine. container-faults.long.test.ts has the slower cases. */
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { ENGINE, requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { type ContainerOwner, ENDLESS, GPU, test } from '../../tests/container-owner.js';
@@ -108,5 +108,19 @@ describe.runIf(requires('container-engine', 'program:docker', 'python')).concurr
     owner.write('model.go');
     await owner.ok('resume');
     await owner.sees('started', 2);
+  });
+
+  test.for([
+    ['its own socket, even under a name of its own', 'REELHOST_EXECUTOR_NAME=mine'],
+    ['its name, if it insists on the main socket', 'TAY_SOCKET_PATH=/run/tay/tay.sock'],
+  ])("with the socket's folder at /run/tay holds its executor's GPU, by %s", async ([, variable], { owner }) => {
+    const flags = ['-v', `${dirname(owner.places.socket)}:/run/tay`, '-e', variable];
+    owner.write('model.go');
+    await owner.up(owner.executor(0, '', ...flags).replace('"-e","TAY_SOCKET_PATH",', ''));
+    await owner.enqueue('model', {});
+    await owner.sees('blocked');
+    const next = await owner.ok('submit', '--uses', 'gpu', '--', 'true');
+    await owner.ok('submit', '--wait', '--', 'true');
+    expect(await owner.inspect(next)).toMatchObject({ state: 'available' });
   });
 });

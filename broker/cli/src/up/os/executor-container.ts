@@ -7,6 +7,7 @@
 import { type ContainerRun, containerRunOf, stopContainer } from '@reelhost/daemon/process/container-run';
 import type { UpLog } from '../../client/state-dir/host-log.js';
 import type { PartPlan } from '../../config/part.js';
+import { identityFlags } from './container-variables.js';
 import { MARK_VARIABLE } from './resident-process.js';
 
 /**
@@ -41,7 +42,9 @@ export class ExecutorContainer {
     const { [MARK_VARIABLE]: _mark, ...env } = plan.env;
     const command = { program: plan.file, argv: plan.args, cwd: plan.workingDir, env };
     const run = containerRunOf(command, { stateDir, kind: 'executor', id: plan.name });
-    return run && new ExecutorContainer(run, plan.name, log);
+    if (run === undefined) return undefined;
+    const argv = run.argv.toSpliced(run.argv.indexOf('run') + 1, 0, ...identityFlags(plan));
+    return new ExecutorContainer({ ...run, argv }, plan.name, log);
   }
 
   /** Stops the container of an earlier process. If the engine is missing, the command itself will report that. */
