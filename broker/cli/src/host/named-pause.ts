@@ -16,12 +16,11 @@ import { takeStateFolder } from '@reelhost/daemon/fs/private-folder';
 import { redactLine } from '@reelhost/protocol';
 import { inspect, requireCurrentRelease, requireCurrentUp } from '../client/connect/connection.js';
 import { ANSWER_WITHIN_MS, askBroker, rereadGate } from '../client/health/broker-status.js';
-import { locateNamedHost } from '../client/host/locate-host.js';
 import { shortId } from '../client/jobs/job-ids.js';
 import { argumentsOf, describePause } from '../client/state-dir/named-pauses.js';
 import { isUpAlive, readUpStatus } from '../client/state-dir/status-file.js';
 import { describeGate } from '../client/state-dir/work-gate.js';
-import { type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
+import type { PathOptions, RunningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
@@ -29,6 +28,7 @@ import { plain, print, printJson } from '../terminal/terminal.js';
 import type { PauseOptions } from './pause.js';
 import { checkNote, findHost, refuseMember } from './pause-control.js';
 import { pausesNamed, targetNamed } from './pause-names.js';
+import { locatePausedHost, type PausedHost } from './pause-places.js';
 import { askWhatRuns } from './work-left.js';
 
 const POLL_MS = 250;
@@ -68,14 +68,15 @@ export async function pauseNamed(name: string | undefined, options: PauseOptions
   const target = queueOf(options) ?? (await targetNamed(name ?? '', host));
   if (target.kind === 'executor') await refuseNameless(host, target);
   takeStateFolder(host.stateDir);
-  writeNamedPause(host.stateDir, target, (earlier) => {
-    // With `--wait`, keep the earlier terms, so that waiting does not make a timed pause endless.
-    const { note, until, untilUptimeSec } = options.wait === true ? earlier : ({} as typeof earlier);
-    return {
-      note: options.note === undefined ? note : redactLine(options.note),
-      ...(options.for === undefined ? { until, untilUptimeSec } : pauseEndIn(options.for)),
-    };
-  });
+  for (const dir of host.stateDirs)
+    writeNamedPause(dir, target, (earlier) => {
+      // With `--wait`, keep the earlier terms, so that waiting does not make a timed pause endless.
+      const { note, until, untilUptimeSec } = options.wait === true ? earlier : ({} as typeof earlier);
+      return {
+        note: options.note === undefined ? note : redactLine(options.note),
+        ...(options.for === undefined ? { until, untilUptimeSec } : pauseEndIn(options.for)),
+      };
+    });
   await rereadGate(host.socket);
   // A very short pause may be over already.
   const pause = findPause(host, target) ?? { ...target, note: null, until: new Date().toISOString() };
@@ -99,7 +100,7 @@ export async function resumeNamed(
   const queue = queueOf(options);
   const ended = queue ? before.filter((each) => labelOf(each) === labelOf(queue)) : pausesNamed(name ?? '', before);
   const { kind, name: exact } = ended[0] ?? queue ?? (await targetNamed(name ?? '', host));
-  for (const pause of ended) endNamedPause(host.stateDir, pause);
+  for (const dir of host.stateDirs) for (const pause of [{ kind, name: exact }, ...ended]) endNamedPause(dir, pause);
   await rereadGate(host.socket);
   const pauses = readNamedPauses(host.stateDir);
   if (options.json === true) return answer({ kind, name: exact, paused: false, until: null, pauses });
@@ -118,10 +119,10 @@ function queueOf({ queue }: QueueFlag): PauseTarget | undefined {
  * Finds the host, which need not have run yet, so that a queue can be paused before its first job.
  * @throws CommandError for a running host of the previous release, which would ignore the pause
  */
-async function currentHost(name: string | undefined, options: PathOptions & QueueFlag): Promise<RunningHost> {
+async function currentHost(name: string | undefined, options: PathOptions & QueueFlag): Promise<PausedHost> {
   if (name !== undefined && options.queue !== undefined)
     throw new CommandError(ExitCode.usage, 'give either a name or --queue');
-  const located = runningHost(await locateNamedHost(options));
+  const located = await locatePausedHost(options);
   const host = located.hint === null ? located : await findHost(options);
   refuseMember(host);
   const terms = await askBroker(host.socket, ANSWER_WITHIN_MS, async (client) => client.terms).catch(() => undefined);

@@ -8,12 +8,12 @@ import { MAX_NOTE_CHARS } from '@reelhost/daemon/contracts/host-files';
 import { readGate } from '@reelhost/daemon/contracts/work-gate';
 import { takeStateFolder } from '@reelhost/daemon/fs/private-folder';
 import { refuseOldHost, rereadGate } from '../client/health/broker-status.js';
-import { locateNamedHost } from '../client/host/locate-host.js';
 import { readLiveBridges } from '../client/state-dir/bridge-status.js';
 import { isOtherUsersHost, isOtherUsersSharedSocket } from '../client/state-dir/member-view.js';
 import { type PauseChange, writePause } from '../client/state-dir/work-gate.js';
-import { type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
+import type { PathOptions, RunningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { locatePausedHost, type PausedHost } from './pause-places.js';
 
 const HEARD_WITHIN_MS = 5_000;
 const POLL_MS = 100;
@@ -25,11 +25,10 @@ export type Heard = 'yes' | 'not-running' | 'silent';
  * Finds the host to pause or resume. Its state directory must exist, unless the user has named it.
  * @throws CommandError
  */
-export async function findHost(given: PathOptions): Promise<RunningHost> {
-  const options = await locateNamedHost(given);
-  const host = runningHost(options);
+export async function findHost(given: PathOptions): Promise<PausedHost> {
+  const host = await locatePausedHost(given);
   refuseMember(host);
-  if (options.stateDir !== undefined || existsSync(host.stateDir)) return host;
+  if (host.isNamed || existsSync(host.stateDir)) return host;
   const advice = host.hint ?? 'name the state directory of yours with --state-dir';
   throw new CommandError(ExitCode.notRunning, `no host has run here yet (${host.stateDir} does not exist): ${advice}`);
 }
@@ -56,10 +55,13 @@ export function checkNote(note = ''): void {
  * Stores the pause, or ends it if `change` is null. Then notifies the broker, and waits for the bridges.
  * @throws HostTooOld
  */
-export async function requestPause({ stateDir, socket }: RunningHost, change: PauseChange | null): Promise<Heard> {
+export async function requestPause(
+  { stateDir, stateDirs, socket }: PausedHost,
+  change: PauseChange | null,
+): Promise<Heard> {
   await refuseOldHost(socket);
   takeStateFolder(stateDir);
-  writePause(stateDir, change);
+  for (const dir of stateDirs) writePause(dir, change);
   await rereadGate(socket);
   return bridgeHeard(stateDir, change !== null);
 }

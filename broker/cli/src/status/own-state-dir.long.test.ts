@@ -35,3 +35,32 @@ test('pause, reload, stop, the filters and a watch started by hand reach the hos
     await up.ended;
   }
 });
+
+test('a pause of a stopped host holds for `up` and for a host on demand, and one resume ends it', async ({ owner }) => {
+  const pauses = async () => {
+    const { work, pauses } = JSON.parse((await owner.run('status', '--json')).out);
+    return [work.code === 'owner', pauses.length];
+  };
+  const both = async (command: string) => {
+    await owner.ok(command);
+    await owner.ok(command, '--queue', 'night');
+  };
+  const onDemand = async (expected) => {
+    await owner.ok('submit', '--', 'true');
+    expect(await pauses()).toEqual(expected);
+    await owner.ok('stop', '--now', '--wait');
+  };
+  mkdirSync(owner.places.stateDir, { recursive: true });
+  owner.configure('state_dir = "~/own"\n');
+  await both('pause');
+  await onDemand([true, 1]);
+  const up = await owner.up();
+  try {
+    expect(await pauses()).toEqual([true, 1]);
+    await both('resume');
+  } finally {
+    up.child.kill();
+    await up.ended;
+  }
+  await onDemand([false, 0]);
+});
