@@ -68,16 +68,19 @@ describe.runIf(requires('root', 'program:unshare'))('a new output folder', { tim
     expect(readdirSync(at('nas'))).toEqual([]);
   });
 
-  test('is refused if the disk goes while an encode waits for a fleet', async () => {
+  test.each([
+    ['a folder', 'mkdir nas/films', 'nas/films/a.mp4'],
+    ['the mount point', '', 'nas/a.mp4'],
+  ])('is refused if the disk goes while an encode into %s waits for a fleet', async (_, prepare, output) => {
     const [scope, sender] = [new Scope(), new User()];
     onTestFinished(() => sender.leave().finally(() => scope.close()), 90_000);
     const fleet = await TestFleet.start(scope);
     for (const name of ['disk', 'nas']) mkdirSync(join(sender.dir, name));
     sender.write('fstab', `server:/share ${sender.dir}/nas nfs noauto 0 0\n`);
     sender.write('token', fleet.token);
-    const script = `mount --bind fstab /etc/fstab; mount --bind disk nas; mkdir nas/films
+    const script = `mount --bind fstab /etc/fstab; mount --bind disk nas; ${prepare}
       export REELHOST_TOKEN=$(cat token)
-      id=$(reelhost run --detach --gateway "$1" -- -i "$2" -c:v libx264 nas/films/a.mp4)
+      id=$(reelhost run --detach --gateway "$1" -- -i "$2" -c:v libx264 ${output})
       until reelhost status | grep -q 'no runner'; do sleep 0.2; done
       umount --lazy nas; touch unmounted
       reelhost wait "$id" || :

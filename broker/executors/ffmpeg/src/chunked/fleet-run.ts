@@ -75,10 +75,11 @@ export async function runOnFleet(fleet: FleetJob): Promise<PresetEnd> {
     const request =
       preset === undefined ? { argv } : { preset: preset.name, allowDamaged: preset.allowDamaged === true, ...files };
     const placeOutput = (path: string): string => outputs.place(path);
-    // Check the output folder again, because a download may come hours later, and would create a missing folder.
+    // Check the output folder again, because a download may come hours later, and would create a missing folder. Name
+    // a file in the folder of chunks, because that folder's parent may be the mount point, which always exists.
     const checkFolder = async (): Promise<void> => {
       await coordinator.disks.wait([workplace.folder]);
-      requireOutFolder(coordinator.job.order, [workplace.folder]);
+      requireOutFolder(coordinator.job.order, [join(workplace.folder, REACHED)]);
     };
     const local = await localJob(
       coordinator.job.context,
