@@ -216,3 +216,25 @@ it.each([
   expect(ask(h, BOB, 'schedules').schedules).toHaveLength(1);
   expect(ask(h, BOB, 'cancel_schedule', { schedule_id: 's' }).type).toBe('schedule_cancelled');
 });
+
+it.each([
+  ['the owner', OWNER, 'own'],
+  ['an unknown member, as in a journal of 0.15.0', UNKNOWN, 'own'],
+  ['a member for an open task', ANN, 'open'],
+])('the owner replaces a schedule of %s', (_, user, task) => {
+  const h = startHost();
+  declare(h, user, task);
+  h.crash();
+  expect(declare(h, OWNER, 'own', { args: { a: 1 } }).type).toBe('scheduled');
+});
+
+it("the owner must remove a member's private schedule to take its name", () => {
+  const h = startHost();
+  declare(h, ANN, 'own');
+  h.crash();
+  for (const more of [{}, { args: { a: 1 } }])
+    expect(declare(h, OWNER, 'own', more).error?.code).toBe('invalid_schedule');
+  expect(ask(h, ANN, 'schedules').schedules).toHaveLength(1);
+  ask(h, OWNER, 'cancel_schedule', { schedule_id: 's' });
+  expect(declare(h, OWNER, 'own').type).toBe('scheduled');
+});

@@ -84,6 +84,11 @@ test.runIf(requires('linux', 'root', 'program:perl'))(
     await bob('cancel', '--all');
     expect([await listOf(bob), await listOf(ann)]).toEqual([[], [later, said]]);
     expect((await bob('schedules')).out).not.toContain('nightly');
+    const add = (user, name, word) => user('schedules', 'add', '--name', name, '--cron', '0 0 29 2 *', 'say', word);
+    expect(await add(owner, 'nightly', 'word=new')).toMatchObject({ code: 0 });
+    await add(ann, 'anns', 'word=kept');
+    expect(await add(owner, 'anns', 'word=new')).toMatchObject({ err: expect.stringContaining('remove it first') });
+    expect((await ann('schedules')).out).toContain('kept');
     expect(await ann('cancel', '--all')).toMatchObject({ code: 0 });
     expect(await ann('retry', later)).toMatchObject({ code: 0 });
     expect((await owner('jobs', running)).out).toContain('running');

@@ -58,9 +58,17 @@ export function withoutHiddenIds(core: Core, peer: Peer, text: string): string {
 
 /** Refuses a request that names work which the peer may not use. Returns whether it did. */
 export function refusesAccess(core: Core, peer: Peer, request: Request): boolean {
-  const fault = peer.isForeign ? accessFault(core, peer, request) : undefined;
+  const fault = peer.isForeign ? accessFault(core, peer, request) : ownerFault(core, request);
   if (fault !== undefined) refuse(core, peer, request, ...fault);
   return fault !== undefined;
+}
+
+/** The owner may remove a member's private schedule, but must not replace it by choosing the same name. */
+function ownerFault(core: Core, request: Request): readonly [ErrorCode, string] | undefined {
+  const known = request.type === 'schedule' ? core.schedules.get(request.declaration_id ?? '') : undefined;
+  const uid = known?.definition.uid;
+  if (known?.cancelledAt !== null || uid === undefined || !isPrivate(core, known)) return undefined;
+  return ['invalid_schedule', `a schedule of user ${uid} has this name; choose another name, or remove it first`];
 }
 
 function accessFault(core: Core, peer: Peer, request: Request): readonly [ErrorCode, string] | undefined {
