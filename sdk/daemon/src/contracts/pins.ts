@@ -1,7 +1,7 @@
 /**
  * Manages pins, which give a session a cached source without a copy. A pin is a hard link to the cache entry's content.
  * It is in a folder beside the session, which is read-only inside a sandbox. The staged file in the session is a
- * relative symbolic link to the pin.
+ * relative symbolic link to the pin, because a hard link in the session itself would be writable.
  *
  * That symbolic link is the only record of the pin's use, so it survives a restart and can be renamed or removed like a
  * file. An executor without support for pins refuses all symbolic links, so the broker replaces the pins with copies

@@ -4,7 +4,7 @@
  *
  * Landlock restricts only file access. A seccomp filter (seccomp.ts) closes the network. Without it, a network
  * namespace (`unshare`) stops IP traffic but not Unix sockets that have a path, so status and log show the network as
- * open.
+ * open. Landlock's own TCP rules are not used: `setpriv` cannot set them, and they leave UDP and Unix sockets open.
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
