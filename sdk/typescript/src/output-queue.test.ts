@@ -10,3 +10,9 @@ test('while the broker is disconnected, the first and the last output stay, each
   expect([chunks[0].offset, chunks.at(-1).offset + chunks.at(-1).length]).toEqual([0, 100 * mib]);
   expect(chunks.map(({ buffer }) => buffer[0])).toEqual(chunks.map(({ offset }) => Math.floor(offset / mib)));
 });
+
+test('a burst of the 64 MiB that the broker keeps by default stays whole', () => {
+  const queue = new OutputQueue();
+  queue.add('stdout', Buffer.alloc(64 * 2 ** 20));
+  expect(queue.take().reduce((sum, { length }) => sum + length, 0)).toBe(64 * 2 ** 20);
+});

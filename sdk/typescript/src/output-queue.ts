@@ -16,7 +16,8 @@ export interface OutputChunk {
   length: number;
 }
 
-export const MAX_UNSENT_BYTES = 32 * 1024 ** 2;
+/** Holds the broker's default `max_output_bytes` and the chunks' overhead, so a burst within that limit stays whole. */
+export const MAX_UNSENT_BYTES = 65 * 1024 ** 2;
 /** The size of a chunk, which in base64 fits into the smallest frame limit that a broker may have. */
 const CHUNK_BYTES = 32_768;
 /** The memory that each chunk is assumed to need in addition to its bytes. */

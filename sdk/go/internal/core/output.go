@@ -7,7 +7,9 @@ import (
 )
 
 const (
-	maxUnsentBytes = 32 << 20
+	// maxUnsentBytes holds the broker's default max_output_bytes and the chunks' overhead, so a burst within that
+	// limit stays whole.
+	maxUnsentBytes = 65 << 20
 	// chunkBytes fits, in base64, into the smallest frame that a broker may have.
 	chunkBytes = 32 << 10
 	// overheadBytes is what a chunk costs beside its bytes.

@@ -11,7 +11,8 @@ from typing import Final, Literal, NamedTuple
 
 Stream = Literal["stdout", "stderr"]
 
-MAX_UNSENT_BYTES: Final = 32 * 1024**2
+MAX_UNSENT_BYTES: Final = 65 * 1024**2
+"""Holds the broker's default `max_output_bytes` and the chunks' overhead, so a burst within that limit stays whole."""
 _CHUNK_BYTES: Final = 32_768
 """In base64 it fits into the smallest frame that a broker may have."""
 _OVERHEAD_BYTES: Final = 256
