@@ -14,6 +14,8 @@ const hasDocker = requires('container-engine', 'program:docker', 'python');
 const FIRST_TRY = { state: 'completed', attempt: 1 };
 /** Longer than the SDK's grace for an aborted handler, and than the time limit for an answer of the engine. */
 const LONG_SAVE_MS = 20_000;
+/** Longer than a cancelled job's client may run, and than a stop of the host that waits for no save. */
+const SHORT_SAVE_MS = 8_000;
 
 function task({ dir }: ContainerOwner, command: string[]): string {
   const keys = `working_dir = "${dir}"\nidempotent = true\nstop_sec = 1\nconcurrency = 2`;
@@ -150,6 +152,27 @@ describe.runIf(hasDocker).concurrent("a job's container", () => {
     }
     await owner.ok('stop', '--wait');
     expect(readProcess(monitor)).toBeNull();
+  });
+
+  test.for([
+    ['its client runs', 'ends'],
+    ['its client is gone', 'ends'],
+    ['its client is gone', 'is killed by stop --now'],
+  ])('holds up a stop after its cancel, when %s, until its monitor %s', async ([when, end], { owner }) => {
+    const up = await owner.up(task(owner, monitoredCommand(owner)));
+    const id = await owner.enqueue('work', {});
+    await owner.sees('started');
+    await owner.ask((broker) => broker.cancel(id));
+    await (when === 'its client runs' ? owner.sees('TERM') : up.says('waiting for its container'));
+    await owner.ok('stop');
+    await Promise.race([up.ended, sleep(SHORT_SAVE_MS)]);
+    const monitor = Number(readFileSync(join(owner.dir, 'monitor.pid'), 'utf8'));
+    expect(readProcess(monitor)).not.toBeNull();
+    if (end === 'ends') owner.write('job.go');
+    else await owner.ok('stop', '--now');
+    expect((await up.ended).err).not.toContain('ended_by_force');
+    await eventually(() => expect(readProcess(monitor)).toBeNull());
+    expect(owner.events('survived')).toEqual(end === 'ends' ? ['survived'] : []);
   });
 
   test.for(['is gone', 'hangs'])('is named in a warning if its engine %s', async (fault, { owner, onTestFinished }) => {

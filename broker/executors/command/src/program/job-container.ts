@@ -17,18 +17,26 @@ import type { TaskContext } from '@reelhost/sdk';
 import { onKillOrder } from '@reelhost/sdk/internal';
 import type { ChildOutcome } from '@reelhost/session-ops/process/child';
 import type { Launch } from './launch.js';
-import { CLIENT_MS } from './save-time.js';
+import { awaitSave, CLIENT_MS } from './save-time.js';
+
+/** Connects a client's run with its container. Podman's container and its monitor are daemons of that run. */
+export interface ClientRun {
+  /** Fires when the daemons must be ended with the client. */
+  readonly endsDaemons: AbortSignal;
+  /** The marker of the run's processes. The run sets it once the client has started. */
+  marker?: string;
+}
 
 /**
  * Calls `run` with the program's arguments. If the program starts a container, the arguments include a label for that
- * container, and `run` also gets a signal that fires once the job must end without waiting for that container.
+ * container, and `run` also gets a {@link ClientRun}.
  */
 export async function withContainer<Outcome extends ChildOutcome>(
   launch: Launch,
   job: TaskContext,
   progress: TaskContext['progress'],
-  taskStopping: AbortSignal | undefined,
-  run: (argv: Launch['argv'], detach?: AbortSignal) => Promise<Outcome>,
+  { stopping: taskStopping, forced }: { readonly stopping?: AbortSignal; readonly forced?: AbortSignal },
+  run: (argv: Launch['argv'], client?: ClientRun) => Promise<Outcome>,
 ): Promise<Outcome> {
   const id = job.stepRules?.stable_id ?? job.jobId;
   const container = containerRunOf(launch, { stateDir: stateDirOf(job.terms), kind: 'job', id });
@@ -46,12 +54,22 @@ export async function withContainer<Outcome extends ChildOutcome>(
   // Start the container's stop timeout as soon as `detach` fires, because a stopping task's time limit may end this
   // process before the `docker` or `podman` client has exited.
   detach.signal.addEventListener('abort', () => startStopTimeout(early));
+  // A stopping task must end the daemons: a service manager would kill `podman stop` once the host has exited, and
+  // nothing else would complete the stop. They first get their time to save. If the stop itself has aborted the job,
+  // the client's run gives them that time, but after a cancel or a timeout it lasts only CLIENT_MS.
+  const endsDaemons = new AbortController();
+  const client: ClientRun = { endsDaemons: endsDaemons.signal };
+  let saving: Promise<void> | undefined;
+  detach.signal.addEventListener('abort', () => {
+    if (job.reason === 'stopping' || client.marker === undefined) endsDaemons.abort();
+    else saving = awaitSave(job, client.marker, forced).then(() => endsDaemons.abort());
+  });
   onAbort();
   for (const signal of [job.signal, taskStopping]) signal?.addEventListener('abort', onAbort);
   const endKillOrder = onKillOrder(job.signal, () => killContainer(container));
   try {
     await stopEarlier(early, job, progress, detach.signal);
-    const outcome = await run(container.argv, detach.signal);
+    const outcome = await run(container.argv, client);
     if (outcome.kind !== 'ended' || outcome.stopped === null) return outcome;
     const onWait = (): void => job.log.info('waiting for its container to stop');
     const options = { detach: detach.signal, clientMs: outcome.durationMs, onWait };
@@ -62,6 +80,7 @@ export async function withContainer<Outcome extends ChildOutcome>(
     if (warning !== undefined && !isOrderlyStop) job.log.warn(`the job has ended, but ${warning}`);
     return outcome;
   } finally {
+    await saving;
     endKillOrder();
     for (const signal of [job.signal, taskStopping]) signal?.removeEventListener('abort', onAbort);
   }

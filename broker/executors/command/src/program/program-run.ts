@@ -10,7 +10,7 @@ import { PeakMemory } from '@reelhost/session-ops/process/memory-sampler';
 import type { ProcessTree } from '@reelhost/session-ops/process/process-tree';
 import type { WorkHold } from '@reelhost/session-ops/process/work-hold';
 import type { CapturedJob } from './capture.js';
-import { withContainer } from './job-container.js';
+import { type ClientRun, withContainer } from './job-container.js';
 import type { Launch } from './launch.js';
 import type { PipePool } from './output-pipes.js';
 import { awaitEarlierSave, FORCED_SAVE_MS, leftoverMsOf, noteProgram, saveMsOf } from './save-time.js';
@@ -72,11 +72,11 @@ export async function runProgram(
   enclosure: Enclosure = {},
 ): Promise<ProgramOutcome> {
   await awaitEarlierSave(job, progress);
-  const run = (argv: Launch['argv'], containerDetach?: AbortSignal): Promise<ProgramOutcome> =>
-    runProcess(host, job, progress, { ...launch, argv }, readers, enclosure, containerDetach);
+  const run = (argv: Launch['argv'], client?: ClientRun): Promise<ProgramOutcome> =>
+    runProcess(host, job, progress, { ...launch, argv }, readers, enclosure, client);
   // Skip the container handling for a sandboxed job, because stopping a container would run the job's `docker` or
   // `podman` again, outside the sandbox.
-  return enclosure.wrap === undefined ? withContainer(launch, job, progress, host.stopping, run) : run(launch.argv);
+  return enclosure.wrap === undefined ? withContainer(launch, job, progress, host, run) : run(launch.argv);
 }
 
 async function runProcess(
@@ -86,7 +86,7 @@ async function runProcess(
   launch: Launch,
   readers: Required<Pick<ChildRequest, 'onStdout' | 'onStderr'>>,
   { wrap, unwrap, watch }: Enclosure,
-  containerDetach: AbortSignal | undefined,
+  client: ClientRun | undefined,
 ): Promise<ProgramOutcome> {
   const { cwd, env, umask, oomScore } = launch;
   const priority = priorityOf(host, job);
@@ -126,15 +126,14 @@ async function runProcess(
     stdio: { stdin: stdin?.fd, outputs: stdout && [stdout.descriptor, (stderr ?? stdout).descriptor] },
     signal: job.signal,
     // Do not kill Podman's container and its monitor process, although they are in the process tree, because that would
-    // defeat `-d`, `--stop-timeout` and `--rm`. Do kill them when the task stops: a service manager would kill
-    // `podman stop` before it has finished, and Podman has no daemon that could complete the stop.
-    sparesDaemonsUntil: containerDetach,
+    // defeat `-d`, `--stop-timeout` and `--rm`.
+    sparesDaemonsUntil: client?.endsDaemons,
     // If this process crashes, the guard sends SIGTERM to a `docker` client, because only the client can pass it on to
     // the container. Podman is excluded, because its container may die with its client in the middle of a save.
-    terminatesAtCrash: containerDetach !== undefined && basename(launch.program) === 'docker',
+    terminatesAtCrash: client !== undefined && basename(launch.program) === 'docker',
     ...wrap?.([program, ...argv]),
     get killAfterMs(): number {
-      return saveMsOf(job, containerDetach !== undefined);
+      return saveMsOf(job, client !== undefined);
     },
     ...(host.forced && { force: { signal: host.forced, killAfterMs: FORCED_SAVE_MS } }),
     onKill: () => endSave?.(),
@@ -156,12 +155,13 @@ async function runProcess(
     },
     onStarted(pid, stop, tree) {
       endSave = noteProgram(job);
+      if (client !== undefined) client.marker = tree.marker;
       if (priority !== undefined) {
         yieldToOthers(pid, priority, isNiced, oomScore === undefined);
         yieldSessions([pid], priority);
       }
       // A container's memory is not that of its client, so such a job gets no figure.
-      const stateDir = containerDetach === undefined ? stateDirOf(job.terms) : undefined;
+      const stateDir = client === undefined ? stateDirOf(job.terms) : undefined;
       if (stateDir !== undefined) endSampling = new PeakMemory(stateDir, job.jobId).watch(tree);
       endWatch = watch?.(tree, () => {
         ending.mark();

@@ -5,6 +5,8 @@
 import { SAVE_MS } from '@reelhost/protocol/internal';
 import type { TaskContext } from '@reelhost/sdk';
 import { allowToSave } from '@reelhost/sdk/internal';
+import { KillDeadline } from '@reelhost/session-ops/process/kill-deadline';
+import { awaitLeftovers } from '@reelhost/session-ops/process/leftovers';
 
 /** The time until SIGKILL in a forced stop. `reelhost up` kills this process 3 s after it has forced the stop. */
 export const FORCED_SAVE_MS = 2_000;
@@ -44,6 +46,21 @@ export function noteProgram({ jobId, signal }: TaskContext): () => void {
     if (running.get(jobId) === over) running.delete(jobId);
     resolve();
   };
+}
+
+/**
+ * Waits until the processes with this marker have ended or have had their time to save, which begins now. A stopping
+ * task waits for that too.
+ */
+export function awaitSave(job: TaskContext, marker: string, forced: AbortSignal | undefined): Promise<void> {
+  const deadline = new KillDeadline(forced && { signal: forced, killAfterMs: FORCED_SAVE_MS }, () => {});
+  deadline.start(SAVE_MS);
+  const grace = { graceMs: Number.POSITIVE_INFINITY, isHeld: () => false };
+  const over = awaitLeftovers({ marker, isTrusted: true }, grace, () => deadline.hasPassed).then(() =>
+    deadline.cancel(),
+  );
+  allowToSave(job.signal, over);
+  return over;
 }
 
 /**
