@@ -47,6 +47,12 @@ async function stallCreation(owner: ContainerOwner, isLate: boolean) {
   return { flags: ['--env', `DOCKER_HOST=unix://${path}`], stalled, close: () => void server.close() };
 }
 
+/** Returns the configuration of an executor whose container has only the socket's folder, at `/run/tay`. */
+function onMainSocket(owner: ContainerOwner, ...flags: string[]): string {
+  const mount = ['-v', `${dirname(owner.places.socket)}:/run/tay`];
+  return owner.executor(0, '', ...mount, ...flags).replace('"-e","TAY_SOCKET_PATH",', '');
+}
+
 describe.runIf(requires('container-engine', 'program:docker', 'python')).concurrent('a container', () => {
   test('ends before its cancelled job frees the GPU, and gets only one SIGTERM', async ({ owner }) => {
     await owner.up(GPU);
@@ -110,17 +116,26 @@ describe.runIf(requires('container-engine', 'program:docker', 'python')).concurr
     await owner.sees('started', 2);
   });
 
-  test.for([
-    ['its own socket, even under a name of its own', 'REELHOST_EXECUTOR_NAME=mine'],
-    ['its name, if it insists on the main socket', 'TAY_SOCKET_PATH=/run/tay/tay.sock'],
-  ])("with the socket's folder at /run/tay holds its executor's GPU, by %s", async ([, variable], { owner }) => {
-    const flags = ['-v', `${dirname(owner.places.socket)}:/run/tay`, '-e', variable];
+  test("with the socket's folder at /run/tay holds its executor's GPU", async ({ owner }) => {
     owner.write('model.go');
-    await owner.up(owner.executor(0, '', ...flags).replace('"-e","TAY_SOCKET_PATH",', ''));
+    await owner.up(onMainSocket(owner));
     await owner.enqueue('model', {});
     await owner.sees('blocked');
     const next = await owner.ok('submit', '--uses', 'gpu', '--', 'true');
     await owner.ok('submit', '--wait', '--', 'true');
     expect(await owner.inspect(next)).toMatchObject({ state: 'available' });
+  });
+
+  test.for([
+    ['uses = ["gpu"]', 'model'],
+    ['uses = ["gpu"]\nresident = true', 'mine'],
+    ['uses = []', 'mine'],
+  ])('keeps the socket of its --env-file, and gets a name only for its jobs: %j', async ([keys, name], { owner }) => {
+    owner.write('variables', 'TAY_SOCKET_PATH=/run/tay/tay.sock\nREELHOST_EXECUTOR_NAME=mine\n');
+    await owner.up(onMainSocket(owner, `--env-file=${join(owner.dir, 'variables')}`).replace('uses = ["gpu"]', keys));
+    await owner.sees('started');
+    const { out } = await owner.spawn('docker', 'inspect', ...(await owner.containers())).ended;
+    const env = Object.fromEntries(JSON.parse(out)[0].Config.Env.map((line) => line.split('=')));
+    expect(env).toMatchObject({ TAY_SOCKET_PATH: '/run/tay/tay.sock', REELHOST_EXECUTOR_NAME: name });
   });
 });

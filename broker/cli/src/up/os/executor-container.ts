@@ -7,7 +7,6 @@
 import { type ContainerRun, containerRunOf, stopContainer } from '@reelhost/daemon/process/container-run';
 import type { UpLog } from '../../client/state-dir/host-log.js';
 import type { PartPlan } from '../../config/part.js';
-import { identityFlags } from './container-variables.js';
 import { MARK_VARIABLE } from './resident-process.js';
 
 /**
@@ -15,6 +14,19 @@ import { MARK_VARIABLE } from './resident-process.js';
  * the `docker` or `podman` process that sends the request.
  */
 const HANDOVER_MS = 600;
+
+/**
+ * Returns the flag that tells a container its executor's name, if its jobs hold resources. A container inherits no
+ * variables, so an SDK on the main socket would make up a name, and the broker would run its jobs without them. Put the
+ * flag before the user's, so that the user's `--env` wins.
+ *
+ * A resident executor gets none: its process holds its resources anyway, and under its name another user's process on
+ * the main socket would get no jobs. The socket is never set, because the container's user may be unable to open it.
+ */
+function nameFlags({ executor, rules, resident }: PartPlan): string[] {
+  const holdsResources = rules?.exclusive === true || Object.keys(rules?.uses ?? {}).length > 0;
+  return holdsResources && resident === undefined ? [`--env=REELHOST_EXECUTOR_NAME=${executor}`] : [];
+}
 
 export class ExecutorContainer {
   /**
@@ -43,7 +55,7 @@ export class ExecutorContainer {
     const command = { program: plan.file, argv: plan.args, cwd: plan.workingDir, env };
     const run = containerRunOf(command, { stateDir, kind: 'executor', id: plan.name });
     if (run === undefined) return undefined;
-    const argv = run.argv.toSpliced(run.argv.indexOf('run') + 1, 0, ...identityFlags(plan));
+    const argv = run.argv.toSpliced(run.argv.indexOf('run') + 1, 0, ...nameFlags(plan));
     return new ExecutorContainer({ ...run, argv }, plan.name, log);
   }
 
