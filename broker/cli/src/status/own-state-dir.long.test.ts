@@ -1,5 +1,6 @@
 /** The commands find the files of a host whose configuration sets `state_dir`. */
 import { mkdirSync } from 'node:fs';
+import { readGate } from '@reelhost/daemon/contracts/work-gate';
 import { expect } from 'vitest';
 import { eventually, test } from '../../tests/owner.js';
 
@@ -63,4 +64,29 @@ test('a pause of a stopped host holds for `up` and for a host on demand, and one
     await up.ended;
   }
   await onDemand([false, 0]);
+});
+
+test('a broken configuration does not prevent a pause, but causes a warning', async ({ owner }) => {
+  mkdirSync(owner.places.stateDir, { recursive: true });
+  for (const config of ['# state_dir = "~/own"\nmistake = 1\n', 'state_dir = "~/own\n']) {
+    owner.configure(config);
+    expect(await owner.run('pause')).toMatchObject({ code: 0, err: expect.stringContaining('applies only to') });
+    expect(readGate(owner.places.stateDir).code).toBe('owner');
+    expect(await owner.run('resume')).toMatchObject({ code: 0 });
+  }
+});
+
+test('resume --socket leaves the pause of a stopped host that has another socket', async ({ owner }) => {
+  await owner.ok('submit', '--', 'true');
+  await owner.ok('pause');
+  await owner.ok('stop', '--now', '--wait');
+  const socket = `${owner.dir}/own.sock`;
+  const up = await owner.up(`state_dir = "~/own"\nsocket = "${socket}"\n`);
+  try {
+    await owner.ok('resume', '--socket', socket);
+    expect(readGate(owner.places.stateDir).code).toBe('owner');
+  } finally {
+    up.child.kill();
+    await up.ended;
+  }
 });
