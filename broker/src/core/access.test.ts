@@ -238,3 +238,9 @@ it("the owner must remove a member's private schedule to take its name", () => {
   ask(h, OWNER, 'cancel_schedule', { schedule_id: 's' });
   expect(declare(h, OWNER, 'own').type).toBe('scheduled');
 });
+
+it("a member's schedule does not keep the owner's Tay worker from starting, which needs its declarations accepted", () => {
+  const h = startHost();
+  declare(h, ANN, 'own');
+  expect(declare(h, OWNER, 'open').type).toBe('scheduled');
+});

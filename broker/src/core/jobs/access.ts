@@ -63,9 +63,14 @@ export function refusesAccess(core: Core, peer: Peer, request: Request): boolean
   return fault !== undefined;
 }
 
-/** The owner may remove a member's private schedule, but must not replace it by choosing the same name. */
+/**
+ * The owner may remove a member's private schedule, but must not replace it by choosing the same name. A declaration
+ * for an open task still replaces it, as in Tay, because a Tay worker does not start while one of its own is refused.
+ */
 function ownerFault(core: Core, request: Request): readonly [ErrorCode, string] | undefined {
-  const known = request.type === 'schedule' ? core.schedules.get(request.declaration_id ?? '') : undefined;
+  if (request.type !== 'schedule') return undefined;
+  if (!isHostTask(core, request.task) && scheduleOrderId(request.args.text) === undefined) return undefined;
+  const known = core.schedules.get(request.declaration_id ?? '');
   const uid = known?.definition.uid;
   if (known?.cancelledAt !== null || uid === undefined || !isPrivate(core, known)) return undefined;
   return ['invalid_schedule', `a schedule of user ${uid} has this name; choose another name, or remove it first`];
