@@ -18,6 +18,8 @@ export interface OutputChunk {
 
 /** Holds the broker's default `max_output_bytes` and the chunks' overhead, so a burst within that limit stays whole. */
 export const MAX_UNSENT_BYTES = 65 * 1024 ** 2;
+/** The batch in flight counts towards that limit, but leaves at least this much room for the latest output. */
+const MIN_ROOM_BYTES = 4 * 1024 ** 2;
 /** The size of a chunk, which in base64 fits into the smallest frame limit that a broker may have. */
 const CHUNK_BYTES = 32_768;
 /** The memory that each chunk is assumed to need in addition to its bytes. */
@@ -29,6 +31,7 @@ export class OutputQueue {
   #sent: OutputChunk[] = [];
   #unsent: OutputChunk[] = [];
   #unsentBytes = 0;
+  #sentBytes = 0;
   #offset = 0;
 
   add(stream: OutputStream, bytes: Uint8Array): void {
@@ -47,7 +50,7 @@ export class OutputQueue {
       at += part.length;
       this.#offset += part.length;
       this.#unsentBytes += part.length;
-      while (this.#unsentBytes > MAX_UNSENT_BYTES) {
+      while (this.#unsentBytes > Math.max(MAX_UNSENT_BYTES - this.#sentBytes, MIN_ROOM_BYTES)) {
         const quarter = this.#unsent.length >> 2;
         this.#unsentBytes -= weightOf(this.#unsent.splice(quarter, quarter));
       }
@@ -58,13 +61,14 @@ export class OutputQueue {
   take(): OutputChunk[] {
     const chunks = this.#unsent;
     this.#sent = this.#sent.concat(chunks);
+    this.#sentBytes += this.#unsentBytes;
     [this.#unsent, this.#unsentBytes] = [[], 0];
     return chunks;
   }
 
   /** Discards the sent chunks, once the broker has answered them all. */
   answered(): void {
-    [this.#sent, this.awaited] = [[], undefined];
+    [this.#sent, this.#sentBytes, this.awaited] = [[], 0, undefined];
   }
 
   /** Queues the chunks in flight again, after the connection has ended. */

@@ -10,6 +10,8 @@ const (
 	// maxUnsentBytes holds the broker's default max_output_bytes and the chunks' overhead, so a burst within that
 	// limit stays whole.
 	maxUnsentBytes = 65 << 20
+	// minRoomBytes stays for the latest output, although the batch in flight counts towards maxUnsentBytes.
+	minRoomBytes = 4 << 20
 	// chunkBytes fits, in base64, into the smallest frame that a broker may have.
 	chunkBytes = 32 << 10
 	// overheadBytes is what a chunk costs beside its bytes.
@@ -21,6 +23,7 @@ const (
 // handler never waits: over the limit the middle is dropped, and the offsets show the broker the gap.
 type outputQueue struct {
 	sent, unsent []chunk
+	sentBytes    int
 	unsentBytes  int
 	offset       int64
 	awaited      string // the request id of the last message in flight
@@ -55,13 +58,14 @@ func (e *Executor) sendOutput(run *execution) {
 		q.awaited = e.send("output", fields...)
 	}
 	e.outputs[q.awaited] = run
+	q.sentBytes += q.unsentBytes
 	q.sent, q.unsent, q.unsentBytes = append(q.sent, q.unsent...), nil, 0
 }
 
 // outputAnswered: the broker has answered all output of the run that was sent.
 func (e *Executor) outputAnswered(run *execution) {
 	delete(e.outputs, run.output.awaited)
-	run.output.sent, run.output.awaited = nil, ""
+	run.output.sent, run.output.sentBytes, run.output.awaited = nil, 0, ""
 	e.sendOutput(run)
 }
 
@@ -70,7 +74,7 @@ func (e *Executor) rewindOutput() {
 	for _, run := range e.outputs {
 		q := &run.output
 		q.unsent, q.sent, q.awaited = append(q.sent, q.unsent...), nil, ""
-		q.unsentBytes = weightOf(q.unsent)
+		q.sentBytes, q.unsentBytes = 0, weightOf(q.unsent)
 	}
 	clear(e.outputs)
 }
@@ -86,7 +90,7 @@ func (q *outputQueue) add(stream string, data []byte) {
 		last.data, data = append(last.data, data[:count]...), data[count:]
 		q.offset += int64(count)
 		q.unsentBytes += count
-		for q.unsentBytes > maxUnsentBytes {
+		for q.unsentBytes > max(maxUnsentBytes-q.sentBytes, minRoomBytes) {
 			q.unsent = slices.Delete(q.unsent, len(q.unsent)/4, len(q.unsent)/2)
 			q.unsentBytes = weightOf(q.unsent)
 		}

@@ -13,6 +13,8 @@ Stream = Literal["stdout", "stderr"]
 
 MAX_UNSENT_BYTES: Final = 65 * 1024**2
 """Holds the broker's default `max_output_bytes` and the chunks' overhead, so a burst within that limit stays whole."""
+_MIN_ROOM_BYTES: Final = 4 * 1024**2
+"""The batch in flight counts towards that limit, but leaves at least this much room for the latest output."""
 _CHUNK_BYTES: Final = 32_768
 """In base64 it fits into the smallest frame that a broker may have."""
 _OVERHEAD_BYTES: Final = 256
@@ -32,6 +34,7 @@ class OutputQueue:
         self._sent: list[Chunk] = []
         self._unsent: list[Chunk] = []
         self._unsent_bytes = 0
+        self._sent_bytes = 0
         self._offset = 0
 
     def add(self, stream: Stream, data: bytes) -> None:
@@ -45,20 +48,21 @@ class OutputQueue:
             at += len(part)
             self._offset += len(part)
             self._unsent_bytes += len(part)
-            while self._unsent_bytes > MAX_UNSENT_BYTES:
+            while self._unsent_bytes > max(MAX_UNSENT_BYTES - self._sent_bytes, _MIN_ROOM_BYTES):
                 middle = slice(len(unsent) // 4, len(unsent) // 2)
                 self._unsent_bytes -= _weight_of(unsent[middle])
                 del unsent[middle]
 
     def take(self) -> list[Chunk]:
         """The chunks to send now."""
+        self._sent_bytes += self._unsent_bytes
         chunks, self._unsent, self._unsent_bytes = self._unsent, [], 0
         self._sent += chunks
         return chunks
 
     def answered(self) -> None:
         """The broker has answered all that was sent."""
-        self._sent, self.awaited = [], ""
+        self._sent, self._sent_bytes, self.awaited = [], 0, ""
 
     def rewind(self) -> None:
         """The connection ended: what was in flight must be sent again."""
