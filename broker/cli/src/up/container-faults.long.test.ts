@@ -170,7 +170,9 @@ describe.runIf(hasDocker).concurrent("a job's container", () => {
     expect(readProcess(monitor)).not.toBeNull();
     if (end === 'ends') owner.write('job.go');
     else await owner.ok('stop', '--now');
-    expect((await up.ended).err).not.toContain('ended_by_force');
+    const { err } = await up.ended;
+    expect(err).not.toContain('ended_by_force');
+    expect(err).not.toContain('does not wait for it');
     await eventually(() => expect(readProcess(monitor)).toBeNull());
     expect(owner.events('survived')).toEqual(end === 'ends' ? ['survived'] : []);
   });
@@ -289,7 +291,9 @@ describe.runIf(hasDocker).concurrent("a job's container", () => {
     await owner.sees('started');
     await owner.ok('cancel', id);
     await owner.ok('stop', '--wait');
-    expect((await up.ended).err).not.toContain('ended_by_force');
+    const { err } = await up.ended;
+    expect(err).not.toContain('ended_by_force');
+    expect(err).toContain('does not wait for it');
     expect(await owner.containers()).toHaveLength(1);
   });
 });

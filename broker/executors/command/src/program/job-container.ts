@@ -16,6 +16,7 @@ import { SAVE_MS } from '@reelhost/protocol/internal';
 import type { TaskContext } from '@reelhost/sdk';
 import { onKillOrder } from '@reelhost/sdk/internal';
 import type { ChildOutcome } from '@reelhost/session-ops/process/child';
+import { livingMembers } from '@reelhost/session-ops/process/process-tree';
 import type { Launch } from './launch.js';
 import { awaitSave, CLIENT_MS } from './save-time.js';
 
@@ -77,7 +78,10 @@ export async function withContainer<Outcome extends ChildOutcome>(
     // Do not warn if the task is stopping and the `docker` or `podman` client exited without SIGKILL, because the
     // client's exit normally means that its container has stopped.
     const isOrderlyStop = detach.signal.aborted && outcome.killedAfterMs === undefined;
-    if (warning !== undefined && !isOrderlyStop) job.log.warn(`the job has ended, but ${warning}`);
+    if (warning === undefined || isOrderlyStop) return outcome;
+    if (saving !== undefined && livingMembers({ marker: client.marker ?? '', isTrusted: true }).length > 0)
+      job.log.warn(`its task is stopping, so its container has at most ${SAVE_MS / 1_000} s left to save`);
+    else job.log.warn(`the job has ended, but ${warning}`);
     return outcome;
   } finally {
     await saving;
