@@ -49,5 +49,5 @@ export async function locatePausedHost(given: PathOptions): Promise<PausedHost> 
 
 async function configuredStateDir(paths: HostPaths): Promise<string> {
   if (!existsSync(paths.config)) return paths.stateDir;
-  return (await (await import('../config/config.js')).readConfig(paths)).stateDir;
+  return (await import('../config/state-dir-key.js')).readStateDir(paths);
 }

@@ -68,12 +68,25 @@ test('a pause of a stopped host holds for `up` and for a host on demand, and one
 
 test('a broken configuration does not prevent a pause, but causes a warning', async ({ owner }) => {
   mkdirSync(owner.places.stateDir, { recursive: true });
-  for (const config of ['# state_dir = "~/own"\nmistake = 1\n', 'state_dir = "~/own\n']) {
+  for (const config of ['state_dir = 1\n', 'state_dir = "~/own\n']) {
     owner.configure(config);
     expect(await owner.run('pause')).toMatchObject({ code: 0, err: expect.stringContaining('applies only to') });
     expect(readGate(owner.places.stateDir).code).toBe('owner');
     expect(await owner.run('resume')).toMatchObject({ code: 0 });
   }
+});
+
+test('a mistake in another key changes nothing about a pause', async ({ owner }) => {
+  const [usual, own] = [owner.places.stateDir, `${owner.dir}/own`];
+  mkdirSync(usual, { recursive: true });
+  owner.configure('# state_dir = "~/own"\nmistake = 1\n');
+  expect(await owner.run('pause')).toMatchObject({ code: 0, err: '' });
+  expect(readGate(usual).code).toBe('owner');
+  owner.configure(`state_dir = "${own}"\nmistake = 1\n`);
+  await owner.ok('pause');
+  expect(readGate(own).code).toBe('owner');
+  await owner.ok('resume');
+  expect([readGate(usual).code, readGate(own).code]).not.toContain('owner');
 });
 
 test('resume --socket leaves the pause of a stopped host that has another socket', async ({ owner }) => {
