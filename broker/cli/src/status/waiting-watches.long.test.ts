@@ -12,6 +12,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { FaultyDisk, requires, Scope } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { notices, submit, table, test } from '../../tests/notified-owner.js';
@@ -167,11 +168,14 @@ describe.runIf(requires('linux', 'root', 'mount', 'system-ffmpeg'))('on a disk o
 });
 
 describe.runIf(requires('faulty-disk'))('on a share', () => {
-  const withShare = test.extend<{ mount: (name: string) => Promise<FaultyDisk> }>({
+  const withShare = test.extend<{ mount: (name: string, server?: string) => Promise<FaultyDisk> }>({
     mount: async ({ owner }, use) => {
       const scope = new Scope();
-      mkdirSync(join(owner.dir, 'server'));
-      await use((name) => FaultyDisk.mount(scope, { dir: join(owner.dir, name), backing: join(owner.dir, 'server') }));
+      await use((name, server = 'server') => {
+        const backing = join(owner.dir, server);
+        mkdirSync(backing, { recursive: true });
+        return FaultyDisk.mount(scope, { dir: join(owner.dir, name), backing });
+      });
       await scope.close();
     },
   });
@@ -241,6 +245,33 @@ describe.runIf(requires('faulty-disk'))('on a share', () => {
       expect([await codes(owner), owner.runs().sort()]).toEqual([[], ['a', 'b', 'first', 'second']]);
     },
   );
+
+  withShare.for(['goes', 'returns'])('files stay left if a disk %s during a scan', async (when, { owner, mount }) => {
+    const [disk, slow] = [await mount('in/disk'), await mount('in/slow', 'slow-server')];
+    // The listing passes in/disk, and then waits for in/slow.
+    const during = async (step: string, change: () => Promise<unknown>) => {
+      if (step !== when) return change();
+      slow.freeze();
+      await sleep(500);
+      return change().finally(() => slow.thaw());
+    };
+    await owner.up(TASK);
+    await owner.ok('pause');
+    const watch = owner.start('watch', 'in', '--subfolders', '--task', 'note', '--settle', '50ms');
+    owner.write('in/first', 'good');
+    await untilWatch(owner, { left: 1, further: 0 });
+    for (const name of ['a', 'b']) owner.write(`in/disk/${name}`, 'good');
+    await untilWatch(owner, { left: 3 });
+
+    await during('goes', () => disk.close());
+    await owner.ok('resume');
+    await untilWatch(owner, { left: 2, reason: expect.stringContaining('nothing is mounted') });
+    await during('returns', () => mount('in/disk'));
+    await eventually(() => expect(owner.runs()).toEqual(['first', 'a', 'b']));
+    await untilWatch(owner, { left: 0 });
+    watch.child.kill('SIGTERM');
+    expect((await watch.ended).out.match(/"event":"idle".*/g)).toEqual([expect.stringContaining('"done":3')]);
+  });
 
   withShare('a subfolder that is moved, emptied or removed holds nothing back', async ({ owner, mount }) => {
     mkdirSync(join(owner.dir, 'in/old'), { recursive: true });

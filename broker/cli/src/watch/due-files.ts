@@ -155,6 +155,7 @@ export class DueFiles {
     const needsListing = this.#isDrained && (isOnce || changes?.isSmall === true);
     this.#isDrained = false;
     this.#scannedAt = Date.now();
+    this.#hidden?.noteStart();
     if (changes?.isReliable === true && !needsListing) {
       await this.#checkPace.run(() => this.#check(changes, running, slots));
       const isUrgent = this.#hasReady(running, Math.min(slots, 1)) || Number.isFinite(this.#settleTracker.nextAt);
@@ -292,10 +293,11 @@ export class DueFiles {
 
   #noteHidden(wasDue: ReadonlyMap<string, WatchedFile>): void {
     for (const file of wasDue.values()) if (!this.#due.has(file.name)) this.#hidden?.add(file);
-    this.#hidden?.update(this.#skipped, (file) => {
+    const isComplete = this.#hidden?.update(this.#skipped, (file) => {
       if (this.#due.has(file.name) || this.#isSettled(file)) return 'seen';
       return this.#growing.get(file.name)?.mark === file.mark ? 'settling' : undefined;
     });
+    if (isComplete === false) this.forgetListing();
   }
 
   #dropIfSettled(name: string): void {

@@ -18,8 +18,10 @@ interface Hidden {
 
 export class HiddenFiles {
   readonly #files = new Map<string, Hidden>();
-  /** The mount points below the watched folder, as of the last scan. */
+  /** The mount points below the watched folder, at the start or the end of the last scan. */
   #mounts: readonly string[] = [];
+  /** Those at the start of the current scan. A disk may come or go after the scan has passed its mount point. */
+  #mountsAtStart: readonly string[] = [];
 
   constructor(private readonly folder: string) {}
 
@@ -33,27 +35,46 @@ export class HiddenFiles {
     this.#files.set(file.name, { file, mounts: this.#mounts.filter((path) => liesOnMount(file.path, path)) });
   }
 
+  /** Call this before each scan. */
+  noteStart(): void {
+    this.#mountsAtStart = this.#readMounts();
+  }
+
   /**
    * Call this after each scan. It forgets the files that were simply removed or changed, or are due again.
    * @param diskErrors the reason for each file or subfolder that a disk error has kept from being read
    * @param stateOf `seen` for a file that is due or finished, and `settling` for one that is back unchanged
+   * @returns false if a file's disk has come or gone during the scan, so that only another scan can judge that file
    */
   update(
     diskErrors: ReadonlyMap<string, string | undefined>,
     stateOf: (file: WatchedFile) => 'seen' | 'settling' | undefined,
-  ): void {
-    this.#mounts = mountPoints().filter((path) => path !== this.folder && liesOnMount(path, this.folder));
-    const lost = new Set([...this.#files.values()].flatMap(({ mounts }) => mounts));
+  ): boolean {
+    const before = this.#mountsAtStart;
+    const needed = new Set([...this.#files.values()].flatMap(({ mounts }) => mounts));
     // A mount point that is missing has been removed or moved, like any other subfolder.
-    for (const path of lost) if (this.#mounts.includes(path) || !isEmptyFolder(path)) lost.delete(path);
+    const lost = new Set([...needed].filter((path) => !before.includes(path) && isEmptyFolder(path)));
+    const after = this.#readMounts();
+    this.#mounts = [...new Set([...before, ...after])];
+    const changed = this.#mounts.filter((path) => before.includes(path) !== after.includes(path));
+    let isComplete = true;
     for (const [name, hidden] of this.#files) {
       const { file, mounts } = hidden;
+      const state = stateOf(file);
+      if (state !== 'seen' && mounts.some((path) => changed.includes(path))) {
+        isComplete = false;
+        continue;
+      }
       const mount = mounts.find((path) => lost.has(path));
       let reason = mount === undefined ? undefined : unmountedText(mount, 'watched files');
       for (let at = name; at !== '.'; at = dirname(at)) reason ??= diskErrors.get(at);
-      const state = stateOf(file);
       if (state === 'seen' || (reason ?? state) === undefined) this.#files.delete(name);
       hidden.delay = reason === undefined ? undefined : { reason, isDiskFault: true };
     }
+    return isComplete;
+  }
+
+  #readMounts(): string[] {
+    return mountPoints().filter((path) => path !== this.folder && liesOnMount(path, this.folder));
   }
 }

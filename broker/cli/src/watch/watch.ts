@@ -197,6 +197,8 @@ class Watcher {
     const [running, ended] = [this.#jobs.names, this.left.ended()];
     try {
       this.#requireFolders();
+      // Ask before the scan too, because the disk may return after the scan has seen its empty mount point.
+      const wasUnmounted = this.left.unmountedReason(folder);
       const work = await this.#backlog.next(running, slots).catch((error: unknown) => {
         // The folder may have gone during the listing.
         this.#requireFolders();
@@ -206,7 +208,7 @@ class Watcher {
       if (others + work.ready.length + work.waiting < this.left.count && options.once !== true) {
         // Files have gone without a job, perhaps with their disk.
         this.#requireFolders();
-        const unmounted = this.left.unmountedReason(folder);
+        const unmounted = wasUnmounted ?? this.left.unmountedReason(folder);
         if (unmounted !== undefined) throw new CommandError(ExitCode.unhealthy, unmounted);
       }
       this.outage.close();
