@@ -273,6 +273,30 @@ describe.runIf(requires('faulty-disk'))('on a share', () => {
     expect((await watch.ended).out.match(/"event":"idle".*/g)).toEqual([expect.stringContaining('"done":3')]);
   });
 
+  withShare("files stay left if the folder's own disk returns, and goes during that scan", async ({ owner, mount }) => {
+    const sh = (script: string) => execFileSync('sh', ['-ec', script], { cwd: owner.dir });
+    sh('mkdir card in; mount --bind --make-private card card');
+    const slow = await mount('card/slow');
+    try {
+      sh('mount --rbind card in');
+      await owner.up(`${TASK}${WATCH}subfolders = true\n`);
+      await addThreeFiles(owner);
+      sh('umount --lazy in');
+      await untilWatch(owner, { left: 3, reason: expect.stringContaining('nothing is mounted') });
+      slow.freeze();
+      sh('mount --rbind card in');
+      // The watch looks again every few seconds, and then waits for in/slow.
+      await sleep(6_000);
+      sh('umount --lazy in');
+      slow.thaw();
+      await owner.ok('resume');
+      await untilWatch(owner, { left: 2, reason: expect.stringContaining('nothing is mounted') });
+    } finally {
+      await slow.close();
+      sh('umount --lazy in 2>/dev/null || true; umount --lazy card');
+    }
+  });
+
   withShare('a subfolder that is moved, emptied or removed holds nothing back', async ({ owner, mount }) => {
     mkdirSync(join(owner.dir, 'in/old'), { recursive: true });
     const disk = await mount('in/old/disk');
