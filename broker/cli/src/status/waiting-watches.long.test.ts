@@ -150,6 +150,22 @@ describe.runIf(requires('linux', 'root', 'mount', 'system-ffmpeg'))('on a disk o
     await untilWatch(owner, { left: 0, reason: null });
   });
 
+  test('a link that leads to another folder now no longer waits for its old disk', async ({ owner }) => {
+    await withDisk(owner, 'card', '1m', async () => {
+      symlinkSync('card', join(owner.dir, 'in'));
+      await owner.up(HOST + WATCH);
+      await addThreeFiles(owner);
+      await owner.ok('stop', '--wait');
+    });
+    owner.remove('in');
+    for (const name of ['d', 'e', 'f', 'g', 'h']) owner.write(`data/${name}`, 'good');
+    symlinkSync('data', join(owner.dir, 'in'));
+    await owner.up(HOST + WATCH);
+    await untilWatch(owner, { left: 5, reason: null });
+    owner.remove('data/h');
+    await untilWatch(owner, { left: 4, reason: null });
+  });
+
   test('a full disk is unhealthy, also while its file waits for an hour', async ({ owner, time }) => {
     mkdirSync(join(owner.dir, 'in'));
     execFileSync('ffmpeg', ['-v', 'error', '-f', 'lavfi', '-i', 'sine=d=10', join(owner.dir, 'in/a.wav')]);
@@ -275,9 +291,10 @@ describe.runIf(requires('faulty-disk'))('on a share', () => {
 
   withShare("files stay left if the folder's own disk returns, and goes during that scan", async ({ owner, mount }) => {
     const sh = (script: string) => execFileSync('sh', ['-ec', script], { cwd: owner.dir });
+    let slow: FaultyDisk | undefined;
     sh('mkdir card in; mount --bind --make-private card card');
-    const slow = await mount('card/slow');
     try {
+      slow = await mount('card/slow');
       sh('mount --rbind card in');
       await owner.up(`${TASK}${WATCH}subfolders = true\n`);
       await addThreeFiles(owner);
@@ -292,7 +309,7 @@ describe.runIf(requires('faulty-disk'))('on a share', () => {
       await owner.ok('resume');
       await untilWatch(owner, { left: 2, reason: expect.stringContaining('nothing is mounted') });
     } finally {
-      await slow.close();
+      await slow?.close();
       sh('umount --lazy in 2>/dev/null || true; umount --lazy card');
     }
   });

@@ -98,8 +98,9 @@ export class LeftFiles {
     this.#returnsUntil ??= now + (this.options.settle ?? 0) + RETURN_MS;
     if (found >= this.#total) this.#returnsUntil = 0;
     this.#total = now < this.#returnsUntil ? Math.min(this.#total, found + growing) : found;
-    // Keep the mount point of a disk that has gone since the scan listed its files.
-    if (!isFresh || this.count === 0 || this.unmountedReason(folder) !== undefined) return;
+    if (!isFresh || this.count === 0) return;
+    // Keep the mount point of the folder's disk, if that has gone since the scan listed its files.
+    if (liesOnMount(folder, this.#mount ?? '/') && this.unmountedReason(folder) !== undefined) return;
     this.#mount = mountPoints().findLast((path) => liesOnMount(folder, path)) ?? null;
     this.#shares = [folder, out].filter(isOnShare);
   }
