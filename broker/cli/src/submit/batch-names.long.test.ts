@@ -29,6 +29,10 @@ test('a batch names its jobs, and its outcomes have their names and times', asyn
     ['train lr=0 bs=12345678901234567890', 'failed'],
     ['train', 'done'],
   ]);
+  const pairs = [...'abcdefghijkl'].map((key) => `${key}=2.3086654154098432e-05`);
+  owner.write('wide', `{${pairs.map((pair) => pair.replace(/(.)=/, '"$1":'))}}\n{}`);
+  const [wide] = await submit('train', '--jsonl', 'wide');
+  expect(wide.name).toBe(['train', ...pairs.slice(0, 9), '…'].join(' '));
   const { id, name, startedAt, endedAt } = await owner.job(outcomes[1].id);
   expect(Date.parse(endedAt)).toBeGreaterThanOrEqual(Date.parse(startedAt));
   expect(outcomes[1]).toMatchObject({ name, startedAt, endedAt });

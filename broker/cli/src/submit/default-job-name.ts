@@ -1,6 +1,6 @@
 /** Builds the names by which lists can distinguish the jobs of a batch. */
 import { basename } from 'node:path';
-import { memberTexts } from '@reelhost/protocol/internal';
+import { MAX_JOB_NAME_BYTES, memberTexts } from '@reelhost/protocol/internal';
 import type { RawJson } from '@reelhost/sdk';
 import { fieldsOf, textOf } from '../core/json-fields.js';
 import { LINE_PLACEHOLDER } from './command-list.js';
@@ -24,8 +24,20 @@ export function withNumberNames(task: string, inputs: readonly Input[]): Input[]
   }
   return inputs.map((input, at) => {
     const differing = lines[at]?.filter((number) => !shared.has(number)) ?? [];
-    return differing.length === 0 ? input : { ...input, name: [task, ...differing].join(' ') };
+    return differing.length === 0 ? input : { ...input, name: joinedWhole([task, ...differing]) };
   });
+}
+
+/** Leaves out the words that do not fit into a name, because a cut would turn `lr=2.5e-05` into another number. */
+function joinedWhole(words: readonly string[]): string {
+  const text = words.join(' ');
+  if (Buffer.byteLength(text) <= MAX_JOB_NAME_BYTES) return text;
+  let name = '';
+  for (const word of words) {
+    if (Buffer.byteLength(`${name}${word} …`) > MAX_JOB_NAME_BYTES) break;
+    name += `${word} `;
+  }
+  return `${name}…`;
 }
 
 /** Lists the numeric arguments as `key=number`, with the digits that the user has written. */
