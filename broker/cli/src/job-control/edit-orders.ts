@@ -20,6 +20,7 @@ import { entryOf, inBatches, type JobEntry } from '../client/jobs/history.js';
 import { loadSqlite } from '../client/state-dir/lock-database.js';
 import { readSkippedSteps, skippedStepsText } from '../client/steps/step-replays.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { lastOutputRun } from '../logs/job-output.js';
 import { type JobViews, readViews } from './dependency-order.js';
 import type { Change, ListedCommand } from './edit-file.js';
 import { retryAll } from './retry.js';
@@ -33,6 +34,7 @@ export type Edit = Change<OpenedJob>;
 
 export interface EditOutcome {
   readonly id: string;
+  readonly name: string | undefined;
   readonly isChanged: boolean;
   /** Why the job was not changed, or else why it was not retried. */
   readonly refusal: string | undefined;
@@ -62,12 +64,13 @@ export async function applyEdits(client: BrokerClient, edits: readonly Edit[]): 
     );
     const { retried, refusals } = await retryAll(client, entries).finally(() => settleRetried(client, ended));
     const wasEnded = new Set(ended.map(({ id }) => id));
-    return edits.map(({ job: { id }, argv }) => {
+    return edits.map(({ job: { id, view }, argv }) => {
       const isChanged = isDeepStrictEqual(readOrderedCommand(stateDir, id)?.argv, argv);
       const isRetried = wasEnded.has(id) && !refusals.has(id);
       const replayed = isRetried ? steps.get(id) : undefined;
       return {
         id,
+        name: view.name,
         isChanged,
         refusal: refusals.get(id) ?? (isChanged ? undefined : skipped.get(id)),
         revived: isRetried ? (retried.get(id) ?? []) : undefined,
@@ -105,8 +108,9 @@ async function changeWaiting(
       if (stored === null) skipped.set(job.id, 'it was removed meanwhile');
       else if (!isDeepStrictEqual(stored.argv, job.argv)) skipped.set(job.id, 'its command was edited meanwhile');
       else {
+        const edited = { attempt: job.view.attempt, run: lastOutputRun(stateDir, job.id) };
         staged.push(job);
-        stageEdit(stateDir, job.id, { ...stored, argv });
+        stageEdit(stateDir, job.id, { ...stored, argv, edited });
       }
     }
     views = await readViews(client, staged.map(entryOfOpened));

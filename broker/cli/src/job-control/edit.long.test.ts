@@ -157,6 +157,39 @@ describe('reelhost edit', { timeout: 300_000 }, () => {
     expect([await outputOf(id), await commandOf(id)]).toEqual(['staged\n', 'echo staged']);
   });
 
+  it('says which attempts and output are from before an edit, but not of a new job of rerun', async () => {
+    const id = await failed('--', 'sh', '-c', 'echo old; exit 3');
+    await user.ok('pause');
+    await edit(replace('old', 'new'), id);
+    await user.ok('cancel', id);
+    const cancelled = await user.ok('jobs', id);
+    await user.ok('resume');
+    expect(cancelled).toMatch(/^command +sh -c 'echo new.*\nedited +after attempt 1$/m);
+    expect(cancelled).toContain('standard output, from before the command was edited\nold');
+
+    await user.run('retry', '--wait', id);
+    expect(await user.ok('jobs', id)).toContain('standard output\nnew');
+    await edit(replace('sh -c .*', 'true'), id);
+    await user.ok('wait', id);
+    expect(await user.ok('jobs', id, '--log')).toContain('standard output, from before the command was edited\nnew');
+    expect((await user.job(id)).editedAfterAttempt).toBe(2);
+    const again = await user.ok('rerun', '--allow-missing-env', id);
+    await user.ok('wait', again);
+    expect(await user.ok('jobs', again)).not.toContain('edited');
+  });
+
+  it('says that a changed job keeps its name, and mentions no attempt of a job that has not run', async () => {
+    user.write('rates', 'low\nhigh\n');
+    const later = ['--delay', '100h', '--batch', 'rates'];
+    const named = (await submit(...later, '--name', 'lr={}', '--', 'echo', '{}')).split('\n');
+    const unnamed = (await submit(...later, '--', 'echo', '{}')).split('\n');
+    expect(await edit(replace('low', 'mid'), ...named, ...unnamed)).toMatchObject({
+      code: 0,
+      err: `note: ${short(named[0])} keeps its name lr=low\n`,
+    });
+    expect(await user.ok('jobs', named[0])).not.toContain('edited');
+  });
+
   it('lists each job with the command that it ran, when the queue starts them during the edit', async () => {
     await user.ok('pause');
     user.write('lines', `${[...Array(60).keys()].join('\n')}\n`);

@@ -141,11 +141,12 @@ async function storeEdits(edits: readonly Edit[], options: EditOptions): Promise
 /** Prints the jobs that were edited. @returns a line for each of the others */
 function report(outcomes: readonly EditOutcome[]): string[] {
   const refused: string[] = [];
-  for (const { id, isChanged, refusal, revived, stepsNote } of outcomes) {
+  for (const { id, name, isChanged, refusal, revived, stepsNote } of outcomes) {
     const job = shortId({ id });
     const more = revived?.length ? `, with ${count(revived.length, 'job')} after it` : '';
     if (refusal === undefined) print(`${job} is changed${revived ? ` and queued again${more}` : ''}`);
     else refused.push(`${job} ${isChanged ? 'is changed, but cannot be retried' : 'is skipped'}: ${refusal}`);
+    if (isChanged && name !== undefined) printNotice(`note: ${job} keeps its name ${shellWord(name)}`);
     if (stepsNote !== undefined) printNotice(`note: ${job} ${stepsNote}`);
   }
   return refused;

@@ -201,7 +201,8 @@ function repeatCommand(stateDir: string, id: string, flags: RerunFlags): Repetit
   const command = readOrderedCommand(stateDir, id);
   if (command === null) throw usage('its command line is no longer kept');
   if (!existsSync(command.cwd)) throw usage(`its folder ${command.cwd} is gone`);
-  return { terms: { args: {}, retries: command.retries }, ...orderOf(stateDir, id, command, flags) };
+  const unedited = { ...command, edited: undefined };
+  return { terms: { args: {}, retries: command.retries }, ...orderOf(stateDir, id, unedited, flags) };
 }
 
 function orderOf(stateDir: string, id: string, command: OrderedCommand, flags: RerunFlags): Omit<Rerun, 'request'> {

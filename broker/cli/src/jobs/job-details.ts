@@ -13,6 +13,8 @@ export interface JobDetails {
   readonly args: unknown;
   /** The command line of `submit -- COMMAND`. Only the host's owner can see it. */
   readonly command?: string;
+  /** The last attempt before `reelhost edit` changed the command. Absent if there was none. */
+  readonly editedAfterAttempt?: number | undefined;
   /** The paths of `--outputs`. Empty for `--no-outputs`. */
   readonly outputs?: readonly string[] | undefined;
   readonly queue: string;

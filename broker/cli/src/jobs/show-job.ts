@@ -23,7 +23,7 @@ import { fieldsOf, listOf, textOf } from '../core/json-fields.js';
 import type { LoggedEvent } from '../core/log-format.js';
 import { ExitCode } from '../exit-codes.js';
 import { readJobRecord } from '../logs/job-log.js';
-import { outputTails } from '../logs/job-output.js';
+import { lastOutputRun, outputTails } from '../logs/job-output.js';
 import { count, formatBytes, formatMoment } from '../terminal/amounts.js';
 import { cut, TITLE_CHARS, table } from '../terminal/table.js';
 import {
@@ -151,11 +151,12 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   const traceback = textOf(details?.error?.['traceback'])?.trim();
   section(death === null ? 'traceback' : 'last lines of its executor', death ?? traceback);
   const stdout = output?.stdout ?? textOf(fieldsOf(result ?? details?.error?.['details'])['stdout']);
-  if (isWhole || job.state !== 'done') section('standard output', stdout);
+  const age = output && isOutputBeforeEdit(host.stateDir, job) ? ', from before the command was edited' : '';
+  if (isWhole || job.state !== 'done') section(`standard output${age}`, stdout);
   // Show the stored standard error only if the job has logged no lines of its own. The broker's log lines about
   // replayed steps do not count as the job's own.
   const hasOwnLines = lines.some((line) => line['replayed'] === undefined);
-  if (!hasOwnLines) section('standard error', output?.stderr);
+  if (!hasOwnLines) section(`standard error${age}`, output?.stderr);
   const iterations = job.from === 'bencher' ? listOf(fieldsOf(result)['iterations']).map(fieldsOf) : [];
   for (const [at, { stdout, stderr }] of iterations.entries()) {
     if (!isWhole && at < iterations.length - 1) continue;
@@ -190,14 +191,20 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
 function withCommand(details: JobDetails, stateDir: string, id: string): JobDetails {
   const queued = queuedCommand(stateDir, details.task, id);
   if (queued !== null) {
-    const { argv, cwd, outputs } = queued;
-    return { ...details, args: { argv }, command: commandLine(argv), cwd, outputs };
+    const { argv, cwd, outputs, edited } = queued;
+    const editedAfterAttempt = edited?.attempt || undefined;
+    return { ...details, args: { argv }, command: commandLine(argv), editedAfterAttempt, cwd, outputs };
   }
   const order = details.task === LOCAL_RUN_TASK ? readLocalOrder(stateDir, id) : null;
   if (order === null) return details;
   const { argv, preset, cwd } = order;
   const args = preset ? { preset: preset.name, input: argv[argv.indexOf('-i') + 1], output: argv.at(-1) } : { argv };
   return { ...details, args, cwd };
+}
+
+function isOutputBeforeEdit(stateDir: string, { task, id }: JobEntry): boolean {
+  const run = queuedCommand(stateDir, task, id)?.edited?.run;
+  return run !== undefined && run === lastOutputRun(stateDir, id);
 }
 
 /**
@@ -255,6 +262,7 @@ function factLines(
   const facts = {
     task: name !== undefined && !job.task.startsWith('reelhost.') && job.task,
     command: job.command,
+    edited: job.editedAfterAttempt !== undefined && `after attempt ${job.editedAfterAttempt}`,
     arguments: job.command === undefined && JSON.stringify(job.args),
     folder: job.cwd,
     outputs: job.outputs && (commandLine(job.outputs) || 'none'),

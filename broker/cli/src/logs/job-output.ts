@@ -1,5 +1,5 @@
 /** Formats the stored output of a job for display. */
-import { type GapReason, type OutputStream, outputDirOf } from '@reelhost/daemon/output/pieces';
+import { type GapReason, jobFolder, type OutputStream, outputDirOf, piecesIn } from '@reelhost/daemon/output/pieces';
 import { readOutput } from '@reelhost/daemon/output/reader';
 
 /** How much of each stream is shown. `reelhost follow` shows the rest. */
@@ -20,6 +20,12 @@ export function gapText(
 ): string {
   const why = isStep && reason === 'limit' ? STEP_LIMITS : GAPS[reason];
   return `${bytes === undefined ? 'output is' : `${bytes} bytes of output are`} missing here: ${why}`;
+}
+
+/** Identifies the job's last run that printed something. Returns undefined if no output is kept. */
+export function lastOutputRun(stateDir: string, jobId: string): string | undefined {
+  const piece = piecesIn(jobFolder(outputDirOf(stateDir), jobId)).at(-1);
+  return piece && `${piece.run}.${piece.tag}`;
 }
 
 /** Returns the end of each stream in the job's last run, or undefined if no output is kept or it is another user's. */

@@ -55,6 +55,18 @@ export interface OrderedCommand {
     readonly templates: Readonly<Record<string, string | null>>;
     readonly hasStdin: boolean;
   };
+  /** What the job had done when `reelhost edit` last changed `argv`, so that `jobs ID` can tell it from later work. */
+  readonly edited?:
+    | {
+        /** The number of its latest attempt, or 0 before the first. */
+        readonly attempt: number;
+        /**
+         * The last run in its stored output. `attempt` cannot identify it, because an interrupted attempt is not counted,
+         * and a silent one leaves the earlier output in place.
+         */
+        readonly run: string | undefined;
+      }
+    | undefined;
 }
 
 /** The file `env`. Every order has one, and no job with an order runs without it. */
