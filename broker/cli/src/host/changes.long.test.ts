@@ -1,4 +1,5 @@
 /** Shares of a unit, and changes of the set-up while jobs run. */
+import { chmodSync } from 'node:fs';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect, vi } from 'vitest';
 import { eventually, python, test } from '../../tests/owner.js';
@@ -90,6 +91,50 @@ describe.runIf(requires('python')).concurrent('a running host', () => {
     expect(rest).toEqual({ code: 0, err: '' });
     for (const name of 'ab') owner.write(name);
     expect(await owner.ended(out.trim())).toMatchObject({ state: 'completed' });
+  });
+
+  test.for(['reload', 'restart'])(
+    'checks a job during a %s, whatever the file says by then',
+    async (how, { owner }) => {
+      // A log's redaction would replace the name after `token`.
+      const applied = `${task('train', '{token}{seed}')}defaults = { seed = 1 }\n`;
+      await owner.up(how === 'reload' ? task('train', '{old}') : applied);
+      await owner.ok('submit', 'train', 'a');
+      await eventually(() => expect(owner.runs()).toHaveLength(1));
+      owner.configure(applied);
+      await owner.ok(...(how === 'reload' ? ['reload'] : ['restart', 'train']));
+      owner.configure(task('train', '{unapplied}'));
+      const refusal = { code: 2, err: expect.stringContaining('needs "token" in') };
+      expect(await owner.run('submit', 'train', 'unapplied=b')).toMatchObject(refusal);
+      const misspelt = await owner.run('submit', 'train', 'token=b', 'sead=2');
+      expect(misspelt).toMatchObject({ code: 0, err: expect.stringMatching(/sead.*seed/) });
+      owner.configure('[[broken');
+      const positional = await owner.run('submit', 'train', 'c');
+      expect(positional.code).toBe(0);
+      expect((await owner.status()).up).not.toHaveProperty('nextTasks');
+      for (const name of ['a', 'a1', 'b1', 'c1']) owner.write(name);
+      for (const { out } of [misspelt, positional])
+        expect(await owner.ended(out.trim())).toMatchObject({ state: 'completed' });
+    },
+  );
+
+  test('follows each reload of a task that still finishes a job: to a fleet, and away', async ({ owner }) => {
+    await owner.up(task('train', '{old}') + task('other', 'x'));
+    await owner.ok('submit', 'train', 'a');
+    await eventually(() => expect(owner.runs()).toHaveLength(1));
+    const reload = async (text: string) => {
+      owner.configure(text + task('other', 'x'));
+      await owner.ok('reload');
+      owner.configure(task('train', '{unapplied}'));
+    };
+    // The first job never ends, so nothing is sent to this gateway.
+    owner.write('home/config/token', 'x'.repeat(43));
+    chmodSync(`${owner.dir}/home/config/token`, 0o600);
+    await reload('[[task]]\nname = "train"\ngateway = "https://127.0.0.1:22699"\ntoken_file = "token"\n');
+    const refusal = { code: 2, err: expect.stringMatching(/needs "file".*add inputs = \[\]/) };
+    expect(await owner.run('submit', 'train', 'old=b')).toMatchObject(refusal);
+    await reload('');
+    expect((await owner.run('submit', 'train', 'any=b')).code).toBe(0);
   });
 
   test('keeps the GPU for its very first command while the executor of commands starts', async ({ owner }) => {

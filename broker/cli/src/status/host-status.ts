@@ -66,7 +66,7 @@ export interface HostStatus extends Sharing {
   /** The bridge to Bencher. Its fields are null, false or empty if it has never run. */
   readonly bencher: BridgeStatus;
   readonly up:
-    | (Omit<UpStatus, 'scripts' | 'version'> & {
+    | (Omit<UpStatus, 'scripts' | 'version' | 'nextTasks'> & {
         /** The process of `reelhost up` exists. Otherwise the other fields are its last report. */
         readonly alive: boolean;
       })
@@ -151,7 +151,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
 function readUp(stateDir: string): Up {
   const written = readUpStatus(stateDir);
   if (written === null) return null;
-  const { scripts: _, version: __, ...shown } = written;
+  const { scripts: _, version: __, nextTasks: ___, ...shown } = written;
   return { ...shown, alive: isProcessAlive(written.pid) };
 }
 

@@ -8,7 +8,13 @@ import { asCommandError } from '../client/connect/broker-access.js';
 import { inspect, requireStateDir } from '../client/connect/connection.js';
 import { INTERNAL, mayServe } from '../client/health/part-tasks.js';
 import { type HostChoice, keepHost, openHost } from '../client/host/local-host.js';
-import { isUpAlive, readUpStatus, type UpPartStatus, type UpStatus } from '../client/state-dir/status-file.js';
+import {
+  isUpAlive,
+  nextAttributes,
+  readUpStatus,
+  type UpPartStatus,
+  type UpStatus,
+} from '../client/state-dir/status-file.js';
 import { openJobHost, reportIfUnstored, stepOf } from '../client/steps/step-request.js';
 import { hasChanged } from '../config/config-source.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
@@ -137,10 +143,7 @@ export async function lookUpTask(client: BrokerClient, task: string, awaitsAny =
     const servers = runtimes.filter(({ tasks }) => Object.hasOwn(tasks, task));
     if (servers.length > 0) {
       // A task that is about to restart takes no new job, so what it has registered does not apply to one.
-      const attributes =
-        up !== null && own.some(({ leavesAfter }) => leavesAfter) && isUpAlive(up) && !up.stopping
-          ? await (await import('./next-definition.js')).nextAttributes(task, up)
-          : servers.at(-1)?.tasks[task]?.attributes;
+      const attributes = nextAttributes(task, up) ?? servers.at(-1)?.tasks[task]?.attributes;
       const { required, placeholders, inputs, demands, hasStdin, sentTo, sentPaths } = attributes ?? {};
       const facts = {
         ...{ up, isUnknown: false, isNamed: true, isForeign: servers.some(({ foreign }) => foreign) },

@@ -13,6 +13,11 @@ export interface Placeholder {
 /** The prefixes of built-in tasks and of the bridge's tasks. The name of a `[[task]]` must not start with one. */
 const RESERVED = /^(?:reelbolt|reelhost|bencher)\./;
 const MAX_NAME_BYTES = 255;
+/**
+ * Default input paths are declared to the broker only up to this total size, because the broker refuses a task with
+ * 16 KiB of attributes.
+ */
+const MAX_DECLARED_BYTES = 4_096;
 const BRACES =
   /(\{\{[\p{L}_][\p{L}\p{N}_.-]{0,255}(?::path)?\}\}|(?<!\$)\{[\p{L}_][\p{L}\p{N}_.-]{0,255}(?::path)?\})/u;
 const FIELD = /^[^.]{1,64}$/u;
@@ -83,6 +88,24 @@ export function argumentAttributes(task: TaskTemplates): {
     ...(task.inputs.length > 0 && { inputs: ['file', ...task.inputs] }),
     ...((ofJob.length > 0 || task.stdin !== undefined) && { demands: demandsOf(ofJob, task.stdin) }),
     ...(task.stdin !== undefined && { hasStdin: true }),
+  };
+}
+
+/**
+ * Like {@link argumentAttributes}, for a task with `gateway`. `sentPaths` has the path arguments with their defaults,
+ * so that `submit` can warn if its own output is redirected to a file among a job's inputs.
+ */
+export function sentAttributes<Value>(
+  gateway: string,
+  inputs: readonly string[] | undefined,
+  defaults: Readonly<Record<string, Value>>,
+): { sentTo: string; required: string[]; sentPaths: Record<string, Value | null> } {
+  const paths = ['file', ...(inputs ?? [])].map((name) => [name, defaults[name] ?? null] as const);
+  const fits = Buffer.byteLength(JSON.stringify(paths)) <= MAX_DECLARED_BYTES;
+  return {
+    sentTo: gateway,
+    required: inputs === undefined && !Object.hasOwn(defaults, 'file') ? ['file'] : [],
+    sentPaths: Object.fromEntries(paths.map(([name, value]) => [name, fits ? value : null])),
   };
 }
 

@@ -105,7 +105,12 @@ export interface UpStatus {
   readonly withheldOffers?: readonly string[];
   /** The scripts of the running executors. `status --json` leaves them out. */
   readonly scripts?: readonly LoadedScript[];
+  /** The result of {@link encodeNextTasks}, if a task is about to restart or stop. `status --json` leaves it out. */
+  readonly nextTasks?: string | undefined;
 }
+
+/** A `[[task]]`'s name, and the attributes that it will register after its restart. */
+type NextTask = readonly [name: string, attributes: Readonly<Record<string, unknown>>];
 
 export function upStatusFile(stateDir: string): string {
   return join(stateDir, HOST_FILES.upStatus);
@@ -206,4 +211,18 @@ export function describePart(part: PartView): Omit<UpPartStatus, 'lastError'> {
     reason: state.phase === 'failed' ? state.reason : null,
     lastExit: state.lastExit,
   };
+}
+
+/**
+ * Encodes the tasks as JSON in base64, because the redaction of the status file would replace the placeholder that
+ * follows one named `token`. Pass only attributes that the task registers, which the broker shows to its clients too.
+ */
+export function encodeNextTasks(tasks: readonly NextTask[]): string | undefined {
+  return tasks.length === 0 ? undefined : Buffer.from(JSON.stringify(tasks)).toString('base64');
+}
+
+/** Returns the attributes that a task will have after its restart, or undefined if a running `up` announces none. */
+export function nextAttributes(task: string, up: UpStatus | null): NextTask[1] | undefined {
+  if (up?.nextTasks === undefined || !isUpAlive(up)) return undefined;
+  return new Map(JSON.parse(Buffer.from(up.nextTasks, 'base64').toString()) as NextTask[]).get(task);
 }

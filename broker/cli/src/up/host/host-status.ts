@@ -1,8 +1,9 @@
 /** Keeps the status file of `up` current. */
 
 import { withheldOffersOf } from '../../client/health/withheld-offers.js';
-import { describePart, writeUpStatus } from '../../client/state-dir/status-file.js';
+import { describePart, encodeNextTasks, writeUpStatus } from '../../client/state-dir/status-file.js';
 import { LoadedScripts } from '../components/loaded-scripts.js';
+import { plannedAttributes } from '../plan/task-attributes.js';
 import type { HostPieces } from './host-pieces.js';
 import { oncePerTurn } from './once-per-turn.js';
 
@@ -37,6 +38,10 @@ export class HostStatus {
     }));
     const stopping = host.isStopping;
     const scripts = this.#scripts.update(supervisor.parts);
+    // A stopping host announces no task, because its next start reads the configuration again.
+    const nextTasks = (stopping ? [] : parts)
+      .flatMap(({ name, leavesAfter }) => (leavesAfter && /^task (.+)/s.exec(name)?.[1]) ?? [])
+      .map((task) => [task, plannedAttributes(task, host.plan.config)] as const);
     try {
       writeUpStatus(stateDir, {
         config: this.#file,
@@ -46,6 +51,7 @@ export class HostStatus {
         stopping,
         parts,
         scripts,
+        nextTasks: encodeNextTasks(nextTasks),
         withheldOffers: withheldOffersOf(host.plan.config),
       });
     } catch (error) {

@@ -1,5 +1,6 @@
 /** Serves a `[[task]]` with `gateway`: each of its jobs runs on a host that offers the task. */
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { sentAttributes } from '@reelhost/daemon/contracts/command-task';
 import { DEFAULT_INPUT_LIMITS, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/contracts/offers';
 import { readFailureOf, readSettingsFile } from '@reelhost/daemon/fs/settings-file';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
@@ -27,12 +28,6 @@ import { Sender } from './send.js';
 import { SentContact } from './sent-contact.js';
 import { runSent, type SentTask } from './sent-run.js';
 import { untilStopped } from './until-stopped.js';
-
-/**
- * Default input paths are declared to the broker only up to this total size, because the broker refuses a task with
- * 16 KiB of attributes.
- */
-const MAX_DECLARED_BYTES = 4_096;
 
 const OPTIONS = {
   task: { value: 'NAME', help: 'the name of the task', initial: '', read: anyText },
@@ -154,12 +149,7 @@ function serve(options: Options, log: Logger): Promise<void> {
   const definition: TaskDefinition = {
     idempotent: true,
     maxTimeoutMs: timeoutSec && timeoutSec * 1_000,
-    attributes: {
-      sentTo: gateway,
-      keepsResults: true,
-      required: task.needsFile && !Object.hasOwn(defaults, 'file') ? ['file'] : [],
-      sentPaths: sentPathsOf(task),
-    },
+    attributes: { ...sentAttributes(gateway, options.inputs, defaults), keepsResults: true },
     handler: (args, job) => trusting(() => runSent(task, args, job)),
   };
   const executor = createExecutor({
@@ -172,16 +162,6 @@ function serve(options: Options, log: Logger): Promise<void> {
     tasks: { [name]: definition },
   });
   return untilStopped(executor, log, { task: name, concurrency }).finally(() => task.packCache.close());
-}
-
-/**
- * Returns the task's path arguments with their defaults, for the task's attributes. `submit` uses them to warn if its
- * own standard output or standard error is redirected to a file among a job's inputs.
- */
-function sentPathsOf({ inputs, defaults }: SentTask): JsonObject {
-  const paths = ['file', ...inputs].map((name) => [name, defaults[name] ?? null] as const);
-  const fits = Buffer.byteLength(JSON.stringify(paths)) <= MAX_DECLARED_BYTES;
-  return Object.fromEntries(paths.map(([name, value]) => [name, fits ? value : null]));
 }
 
 /** Reads the token. Errors do not quote the path, because the user may have given the token itself by mistake. */
