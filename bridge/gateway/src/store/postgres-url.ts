@@ -103,6 +103,10 @@ export function parameterProblem(url: string, { host, ssl }: pg.Client): string 
     const source = parameters.has(name) ? `the parameter "${name}" of the URL` : `the variable ${protection.variable}`;
     return `the gateway cannot give the protection that ${source} asks for; remove it, and use ${VERIFY}`;
   }
+  // A service may name a mode, which libpq obeys unless the URL has one.
+  if (process.env['PGSERVICE'] && !isSocket && !isVerified && !parameters.get('sslmode')) {
+    return `the gateway would ignore the TLS settings of the variable PGSERVICE; unset it, or name the mode in the URL: ?${VERIFY}`;
+  }
   const [mode, authority] = [variable('PGSSLMODE'), variable('PGSSLROOTCERT')];
   if (mode && !parameters.get('sslmode') && ![...MODES, 'allow'].includes(mode)) {
     return `the variable PGSSLMODE must be one of ${MODES.join(', ')}`;
