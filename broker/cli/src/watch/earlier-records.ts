@@ -3,7 +3,7 @@
  * watch, and a watch with new paths has new records, so this is all that shows which files had failed before a move.
  */
 import { existsSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { CommandError } from '../exit-codes.js';
 import type { WatchedFile } from './folder.js';
 import { type Memo, stateError, WatchMemory } from './memory.js';
@@ -12,6 +12,8 @@ const DIGITS_OF_A_SECOND = 9;
 
 export class EarlierRecords {
   readonly #byName = new Map<string, Pick<Memo, 'mark' | 'state'>[]>();
+  /** The `likenessOf` each failed or unfinished record. */
+  readonly #unfinished = new Set<string>();
 
   /** Reads the records of all watches in these folders, and changes none. @throws CommandError */
   constructor(stateFolders: readonly string[]) {
@@ -25,20 +27,33 @@ export class EarlierRecords {
     }
   }
 
-  /** `unfinished` includes failed jobs. */
-  outcomeOf({ name, mark }: WatchedFile): 'none' | 'done' | 'unfinished' | 'both' {
+  /** `unfinished` includes failed jobs. One done record is enough for `done`. */
+  outcomeOf({ name, mark }: WatchedFile): 'none' | 'done' | 'unfinished' {
     const equal = this.#byName.get(name)?.filter((memo) => memo.mark !== undefined && isCopyOf(mark, memo.mark)) ?? [];
-    const done = equal.filter(({ state }) => state === 'done').length;
-    if (done === 0) return equal.length === 0 ? 'none' : 'unfinished';
-    return done === equal.length ? 'done' : 'both';
+    if (equal.length === 0) return 'none';
+    return equal.some(({ state }) => state === 'done') ? 'done' : 'unfinished';
+  }
+
+  /**
+   * Whether a failed or unfinished record has the file's base name and size, which survive both `cp -r` and a move into
+   * a subfolder. Another file may have them too, so this justifies only a warning.
+   */
+  resemblesUnfinished({ name, mark }: WatchedFile): boolean {
+    return this.#unfinished.has(likenessOf(name, mark));
   }
 
   #add(memory: WatchMemory): void {
     for (const name of memory.unsortedNames()) {
       const memo = memory.of(name);
       if (memo !== undefined) this.#byName.set(name, [...(this.#byName.get(name) ?? []), memo]);
+      if (memo?.mark !== undefined && memo.state !== 'done') this.#unfinished.add(likenessOf(name, memo.mark));
     }
   }
+}
+
+/** Joins a file's base name and the size in its fingerprint. */
+function likenessOf(name: string, mark: string): string {
+  return `${basename(name)}/${mark.split(':')[0]}`;
 }
 
 /** Compares two fingerprints. A move through `tar` or to a share cuts off the last digits of the time, up to a second. */

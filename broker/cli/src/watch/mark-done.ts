@@ -30,6 +30,7 @@ import { stateFilesOf, stateFolderOf } from './watch-state.js';
 const WATCH_FLAGS = ['out', 'preset', 'task', 'args', 'ext', 'exclude', 'subfolders'] as const;
 
 const UNFINISHED_ELSEWHERE = "another watch's job for a file of this name, size and time has failed or is unfinished";
+const UNFINISHED_ALIKE = 'a job for a file of this name and size has failed or is unfinished';
 
 /** What is to be marked for one watch. */
 interface Plan {
@@ -39,7 +40,7 @@ interface Plan {
   /** Undefined unless the watch encodes, and the names of its outputs are known. */
   readonly findMissing: FindMissing | undefined;
   readonly files: readonly WatchedFile[];
-  /** Those of `files` that equal both a done record and a failed or unfinished one. */
+  /** Those of `files` that have the base name and the size of a failed or unfinished record. */
   readonly doubtful: readonly WatchedFile[];
   /** Those of `files` that no record shows as done, and whose encode would get the same name as another file's. */
   readonly namesakes: ReadonlySet<WatchedFile>;
@@ -113,7 +114,7 @@ async function planOf(setup: Setup, earlier: EarlierRecords, isDryRun: boolean):
     else if (earlier.outcomeOf(file) === 'unfinished') unfinished.push(file);
     else files.push(file);
   }
-  const doubtful = files.filter((file) => earlier.outcomeOf(file) === 'both');
+  const doubtful = files.filter((file) => earlier.resemblesUnfinished(file));
   const unreadable = scan.skipped.filter(({ isUnreadable }) => isUnreadable);
   const folders = scan.skipped.filter(({ reason }) => reason === NEEDS_SUBFOLDERS);
   const results = new ResultNames(setup.out);
@@ -151,7 +152,7 @@ function mark(plan: Plan, dryRun: boolean, taskWarning: string | undefined): voi
     ...skipped.map(({ name }) => `note: ${name} is not marked, because its last job has failed or is unfinished`),
     ...unfinished.map(({ name }) => `note: ${name} is not marked, because ${UNFINISHED_ELSEWHERE}`),
     ...doubtful.map(
-      ({ name }) => `warning: ${name} is marked, although ${UNFINISHED_ELSEWHERE}; if it needs a job, touch it`,
+      ({ name }) => `warning: ${name} is marked, although ${UNFINISHED_ALIKE}; if it needs a job, touch it`,
     ),
     ...unreadable.map(
       ({ file, reason }) => `warning: ${file} is not marked, because ${reason}; make it readable, and mark again`,
