@@ -8,6 +8,8 @@ export interface ExistingFile {
   readonly path: string;
   readonly kind: 'file' | 'folder' | 'link' | 'special';
   readonly mode: number;
+  /** Whether the system forbids the host's user to write it. */
+  readonly isWriteDenied: boolean;
   readonly isInput: boolean;
   readonly hasSameBytes: boolean;
 }
@@ -48,10 +50,13 @@ export function decideReplacement(existing: ExistingFile, output: NewOutput, rul
   const inputs = inputsExtendedBy(existing.path, rules);
   // A file that is named after an input, or is read-only, may be the owner's own file and not an earlier output.
   const isProtected = inputs.length > 0 || isReadOnly(existing);
+  // A rename needs no right to the file, so `replace = true` would destroy another user's file without a copy.
+  const isForbidden = rules.replace === true && existing.isWriteDenied && !isReadOnly(existing);
   // An existing file with the same bytes as the output is kept if it is protected, because it may be an empty log that
   // a database has open. Otherwise it is replaced, so that `make` sees a new modification time, unless the task has
   // `replace = false`.
-  if (existing.hasSameBytes) return { action: isProtected || rules.replace === false ? 'keep' : 'replace' };
+  if (existing.hasSameBytes)
+    return { action: isProtected || isForbidden || rules.replace === false ? 'keep' : 'replace' };
   const database = inputs.find((input) => COMPANION_SUFFIXES.includes(existing.path.slice(input.length)));
   if (database !== undefined)
     return block(
@@ -59,6 +64,7 @@ export function decideReplacement(existing: ExistingFile, output: NewOutput, rul
     );
   if (isReadOnly(existing) && !isReadOnly(output))
     return block('it is read-only; make it writable, remove it, or choose another out');
+  if (isForbidden) return block("the host's user may not write it; make it writable, remove it, or choose another out");
   if (rules.replace === false) return block('the task has replace = false; remove the file, or choose another out');
   if (rules.replace === true) return { action: 'replace' };
   return { action: isProtected ? 'backUp' : 'replaceAndWarn' };

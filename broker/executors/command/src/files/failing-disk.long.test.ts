@@ -1,5 +1,6 @@
 /** The delivery of a task's outputs, while each look at a file fails in turn. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { access, constants } from 'node:fs/promises';
 import { FaultyDisk, requires, Scope } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Delivery } from './delivery.js';
@@ -36,6 +37,17 @@ describe.runIf(requires('faulty-disk'))('on a failing disk', () => {
       expect(readFileSync(`${disk.backing}/a.txt`, 'utf8')).toBe('original');
     });
     expect(injections).toBeGreaterThan(1);
+  });
+
+  test.each(['EACCES', 'EIO'])('a file is replaced although `access` answers %s for it', async (error) => {
+    writeFileSync(`${disk.backing}/b.txt`, 'old');
+    const delivery = new Delivery(`${disk.dir}/b`, '', { jobId: 'job', task: 'ocr' }, true);
+    await delivery.prepare();
+    writeFileSync(`${await delivery.open()}/b.txt`, 'output');
+    await disk.fail({ call: 'access', path: /^b/, lasting: true, error });
+    await expect(access(`${disk.dir}/b.txt`, constants.W_OK)).rejects.toMatchObject({ code: error });
+    await delivery.commit();
+    expect(readFileSync(`${disk.backing}/b.txt`, 'utf8')).toBe('output');
   });
 
   test('an output is delivered if its input is out of reach and nothing is replaced, or if its input is gone', async () => {

@@ -14,6 +14,7 @@ import { TaskError } from '@reelhost/sdk';
 import { decideReplacement, type ExistingFile, type ReplaceRules, replacingMode } from './existing-file.js';
 import type { InputSet } from './input-guard.js';
 import type { ReplacedFiles } from './replaced-files.js';
+import { deniesWriting } from './write-access.js';
 
 /** This many files get their permissions together, and so are open at once. */
 const FILES_AT_ONCE = 32;
@@ -105,8 +106,9 @@ export class OutputMoves {
     const output = await lstat(from);
     const facts = { path, kind: kindOf(existing), mode: existing.mode, isInput: this.inputs.has(path, existing) };
     const made = { kind: output.isDirectory() ? 'folder' : 'file', mode: output.mode } as const;
-    const ifSame = decideReplacement({ ...facts, hasSameBytes: true }, made, this.rules);
-    const otherwise = decideReplacement({ ...facts, hasSameBytes: false }, made, this.rules);
+    const isWriteDenied = existing.isFile() && (await deniesWriting(to));
+    const ifSame = decideReplacement({ ...facts, isWriteDenied, hasSameBytes: true }, made, this.rules);
+    const otherwise = decideReplacement({ ...facts, isWriteDenied, hasSameBytes: false }, made, this.rules);
     const mustCompare = ifSame.action !== otherwise.action && existing.size === output.size;
     const decision = mustCompare && (await haveSameBytes(from, to)) ? ifSame : otherwise;
     if (decision.action === 'block')
