@@ -83,6 +83,17 @@ export async function copyAclsTogether(pairs: readonly { source: AclSource; targ
   }
 }
 
+/**
+ * Gives the user `uid` the owner's rights in `mode`, which is the mode of `target`, as far as the mask allows. The mask
+ * stays, because a wider one would also widen other entries. Does nothing without setfacl, or on a disk without ACLs.
+ */
+export async function grantFormerOwner(target: FileHandle, uid: number, mode: number): Promise<void> {
+  const [owner, mask, others] = [mode >> 6, (mode >> 3) & 0o7, mode & 0o7];
+  // The entry is useless unless the mask allows more than others have, and harmful if it allows less.
+  if (process.platform !== 'linux' || mask === others || (others & ~mask) !== 0) return;
+  await outputOf('setfacl', ['--no-mask', `--modify=u:${uid}:${owner}`, TARGET], { files: [target] });
+}
+
 async function hasGnuCp(): Promise<boolean> {
   isGnuCp ||= (await outputOf('cp', ['--version'], {}))?.includes('GNU coreutils') === true;
   return isGnuCp;

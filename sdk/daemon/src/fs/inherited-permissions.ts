@@ -4,7 +4,7 @@
  */
 import { constants } from 'node:fs';
 import { type FileHandle, open, realpath, stat } from 'node:fs/promises';
-import { type AclSource, copyAcl, copyAclsTogether } from './acl.js';
+import { type AclSource, copyAcl, copyAclsTogether, grantFormerOwner } from './acl.js';
 import { throwIfDiskError } from './disk-errors.js';
 
 /** How many files may each run a tool of their own at once. */
@@ -101,6 +101,7 @@ async function finishHandover(handover: Handover, isCopied: boolean): Promise<bo
   // This also removes the file capabilities that cp has copied.
   await file.chown(old.uid, -1).catch(() => undefined);
   const now = await file.stat();
+  if (now.uid !== old.uid) await grantFormerOwner(file, old.uid, now.mode & 0o777);
   return now.uid === old.uid && now.gid === old.gid && (now.mode & 0o777) === wanted;
 }
 

@@ -149,7 +149,8 @@ export class Delivery {
     // Flush every folder from the output folder down to each output, because another job may have created one of them
     // without flushing it yet.
     for (const inner of new Set(done.flatMap(({ name }) => foldersAbove(name)))) await flushFolder(places.to + inner);
-    if (old.isWatched) return [];
+    const lostOwners = await this.#lostOwners(done, places.to);
+    if (old.isWatched) return lostOwners;
     const changed = done.filter(({ action }) => action === 'replaceAndWarn' || action === 'backUp');
     const replaced = [
       ...changed.flatMap(({ name, backup }) =>
@@ -157,9 +158,12 @@ export class Delivery {
       ),
       ...changed.filter(({ backup }) => backup === undefined).map(({ name }) => name.slice(1)),
     ];
-    if (replaced.length === 0) return [];
+    if (replaced.length === 0) return lostOwners;
     const advice = 'set replace = true or replace = false in the [[task]]';
-    return [`${WARNING_OPENINGS.replaced}${shortList(replaced).join(', ')} in ${this.#folder}; ${advice}`];
+    return [
+      `${WARNING_OPENINGS.replaced}${shortList(replaced).join(', ')} in ${this.#folder}; ${advice}`,
+      ...lostOwners,
+    ];
   }
 
   /** Removes the staging folder. @param folder another path to the folder of `out`, from a caller that holds it open */
@@ -189,6 +193,17 @@ export class Delivery {
       const advice = `end out with a name of letters, digits, _, - and ., such as ${JSON.stringify(example)}`;
       throw new TaskError('invalid_args', `${problem}; ${advice}`, { final: true });
     }
+  }
+
+  /** Returns a warning if outputs could not get the owners of the files that they have replaced. */
+  async #lostOwners(done: readonly Move[], through: string): Promise<string[]> {
+    const lost: string[] = [];
+    for (const { name, existing } of done) {
+      if (existing === undefined || existing.uid === process.getuid?.()) continue;
+      const now = await entryAt(through + name).catch(() => undefined);
+      if (now !== undefined && now.uid !== existing.uid) lost.push(`${name.slice(1)} (owner ${existing.uid})`);
+    }
+    return lost.length === 0 ? [] : [`could not keep the owner of ${shortList(lost).join(', ')} in ${this.#folder}`];
   }
 
   async #moveAll(places: Places, old: ReplacedFiles): Promise<Move[]> {
