@@ -2,12 +2,13 @@
  * Copies a file's POSIX ACL with the system's tools, because Node has no call for that. It uses the first that works:
  * GNU cp, which also copies extended attributes; getfacl and setfacl; and Perl, which only confirms that neither file
  * has an ACL. Other cps are never used: that of uutils leaves a folder's default ACL on the target, and BusyBox's
- * copies nothing.
+ * copies nothing. It also finds out whether a folder has a default ACL.
  */
 import { spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { constants, type Stats } from 'node:fs';
-import { type FileHandle, open, realpath } from 'node:fs/promises';
+import { type FileHandle, lstat, open, realpath, unlink } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
 import { systemProgram } from '../platform/system-folders.js';
 
@@ -23,6 +24,14 @@ while (<STDIN>) {
   $hasNoAcl = syscall($call, $_, $name, 0, 0) < 0 && ($! == 61 || $! == 95);
   $size = syscall($call + 3, $_, 0, 0);
   print !$hasNoAcl ? "a" : $size == 0 || $size < 0 && $! == 95 ? "n" : "o";
+}`;
+/** Prints a line for each folder on its input: the default ACL in hex, or `?` if that cannot be read. */
+const LIST_DEFAULT_ACLS = `$call = shift; $name = "system.posix_acl_default"; $/ = "\\0";
+while (<STDIN>) {
+  chomp;
+  $value = "\\0" x 65536;
+  $size = syscall($call, $_, $name, $value, 65536);
+  print $size >= 0 ? unpack("H*", substr($value, 0, $size)) : $! == 61 || $! == 95 ? "" : "?", "\\n";
 }`;
 
 /** A file's extended attributes: `n` for none, `o` for others than an ACL, and `a` if it may have an ACL. */
@@ -114,6 +123,35 @@ async function attributesOf(paths: readonly string[], target?: FileHandle): Prom
   const args = ['-e', LIST_ATTRIBUTES, String(call)];
   const letters = call === undefined ? '' : await outputOf('perl', args, { files: [target], input: paths.join('\0') });
   return paths.map((_, at) => (letters?.[at] ?? 'a') as Attributes);
+}
+
+/**
+ * Reads the default ACLs of folders with one process.
+ * @param folders real paths
+ * @returns for each folder a text that is equal for equal ACLs and empty for none, or undefined, as without Perl
+ */
+export async function defaultAclsOf(folders: readonly string[]): Promise<(string | undefined)[]> {
+  const call = process.platform === 'linux' ? GETXATTR[process.arch] : undefined;
+  const args = ['-e', LIST_DEFAULT_ACLS, String(call)];
+  const output = call === undefined ? undefined : await outputOf('perl', args, { input: folders.join('\0') });
+  const lines = output?.split('\n') ?? [];
+  return folders.map((_, at) => (lines[at] === '?' ? undefined : lines[at]));
+}
+
+/**
+ * Whether new files in a private folder ignore the umask, as they do under a default ACL. A shell creates one to find
+ * out, because a change of this process's umask would also affect the files that its other threads create.
+ * @returns undefined if that fails, or the system is not Linux
+ */
+export async function ignoresUmask(folder: string): Promise<boolean | undefined> {
+  if (process.platform !== 'linux') return undefined;
+  const name = `.reelhost-${randomUUID()}`;
+  const handle = await open(folder, constants.O_RDONLY | constants.O_DIRECTORY);
+  await outputOf('sh', ['-c', `umask 777; : >${TARGET}/${name}`], { files: [handle] }).finally(() => handle.close());
+  const made = await lstat(`${folder}/${name}`).catch(() => undefined);
+  if (made === undefined) return undefined;
+  await unlink(`${folder}/${name}`);
+  return (made.mode & 0o777) !== 0;
 }
 
 /**

@@ -26,7 +26,7 @@ export interface Heir extends InheritOptions {
 }
 
 /** A new file that is private so far, and has the old file's group if it can. */
-interface Handover extends InheritOptions {
+interface Handover extends Heir {
   readonly target: FileHandle;
   readonly source: AclSource & { readonly uid: number };
   readonly isSameGroup: boolean;
@@ -38,16 +38,19 @@ interface Handover extends InheritOptions {
  * @returns false if `file` could not get all of them: only root can give a file away, and some disks refuse all changes
  * @throws a disk error
  */
-export function inheritPermissions(
+export async function inheritPermissions(
   file: string | FileHandle,
   replaced: string,
   options: InheritOptions = {},
 ): Promise<boolean> {
-  return inheritTogether([{ ...options, file, replaced }]);
+  return (await inheritTogether([{ ...options, file, replaced }])).length === 0;
 }
 
-/** Like {@link inheritPermissions}, for a few dozen files. They share one process that copies their ACLs. */
-export async function inheritTogether(heirs: readonly Heir[]): Promise<boolean> {
+/**
+ * Like {@link inheritPermissions}, for a few dozen files. They share one process that copies their ACLs.
+ * @returns the `replaced` of each file that could not get all of the permissions
+ */
+export async function inheritTogether(heirs: readonly Heir[]): Promise<string[]> {
   const opened: FileHandle[] = [];
   const begin = async (heir: Heir): Promise<Handover | undefined> => {
     if (typeof heir.file !== 'string') return beginHandover(heir.file, heir);
@@ -64,7 +67,7 @@ export async function inheritTogether(heirs: readonly Heir[]): Promise<boolean> 
     const results: boolean[] = [];
     for (let at = 0; at < handovers.length; at += TOOLS_AT_ONCE)
       results.push(...(await allEnded(handovers.slice(at, at + TOOLS_AT_ONCE).map(finish))));
-    return results.every(Boolean);
+    return handovers.filter((_, at) => !results[at]).map(({ replaced }) => replaced);
   } finally {
     await Promise.all(opened.map((handle) => handle.close()));
   }

@@ -6,6 +6,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { createReadStream, mkdirSync, rmdirSync } from 'node:fs';
 import { access, chmod, constants, readdir, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, relative, resolve } from 'node:path';
+import { ignoresUmask } from '@reelhost/daemon/fs/acl';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { makeFolder } from '@reelhost/daemon/fs/durable-names';
 import { removeTree } from '@reelhost/daemon/fs/folder-tree';
@@ -16,6 +17,7 @@ import type { MediaSession } from '@reelhost/engine';
 import { TaskError } from '@reelhost/sdk';
 import { recordOutputs } from './earlier-outputs.js';
 import { type InputGuard, inputSetOf } from './input-guard.js';
+import { OWN_UMASK, umaskOf } from './job-umask.js';
 import { aliasOf, extensionOf, outFolderOf, outNameOf } from './out-name.js';
 import { entryAt, type Move, OutputMoves, type Places } from './output-moves.js';
 import { MAX_OUTPUTS, shortList } from './output-rule.js';
@@ -116,13 +118,17 @@ export class Delivery {
     if (hasTooManyEntries(outputs)) throw invalid(`more than ${MAX_OUTPUTS} files and folders`);
     await this.open();
     this.#isDownloaded = true;
+    // A default ACL overrides the job's umask, as it does for a program.
+    const { umask = OWN_UMASK } = this.job;
+    const needsUmask = umask !== OWN_UMASK && (await ignoresUmask(this.#partial)) !== true;
     const fetchOne = async ({ to, file }: (typeof named)[number]): Promise<void> => {
       if (file === undefined) makeFolder(to);
       else if ((await session.publish(file.path, to)).bytes !== file.bytes)
         throw invalid('a file of another size than it has listed');
       // Apply the job's umask, and ignore errors, because some file systems have no permission modes.
-      if (this.job.umask !== undefined)
-        await chmod(to, (file ? 0o666 : 0o777) & ~this.job.umask).catch(() => undefined);
+      if (!needsUmask) return;
+      const setgid = file ? 0 : (await stat(to)).mode & 0o2000;
+      await chmod(to, setgid | ((file ? 0o666 : 0o777) & ~umask)).catch(() => undefined);
     };
     for (let at = 0; at < named.length; at += FILES_AT_ONCE) {
       const results = await Promise.allSettled(named.slice(at, at + FILES_AT_ONCE).map(fetchOne));
@@ -145,12 +151,11 @@ export class Delivery {
     places: Places = { from: this.#partial, to: this.#folder, isDownloaded: this.#isDownloaded },
   ): Promise<string[]> {
     const old = new ReplacedFiles(this.#folder, this.job);
-    const done = await inTurn(this.#folder, () => this.#moveAll(places, old));
+    const { done, warnings } = await inTurn(this.#folder, () => this.#moveAll(places, old));
     // Flush every folder from the output folder down to each output, because another job may have created one of them
     // without flushing it yet.
     for (const inner of new Set(done.flatMap(({ name }) => foldersAbove(name)))) await flushFolder(places.to + inner);
-    const lostOwners = await this.#lostOwners(done, places.to);
-    if (old.isWatched) return lostOwners;
+    if (old.isWatched) return warnings;
     const changed = done.filter(({ action }) => action === 'replaceAndWarn' || action === 'backUp');
     const replaced = [
       ...changed.flatMap(({ name, backup }) =>
@@ -158,12 +163,9 @@ export class Delivery {
       ),
       ...changed.filter(({ backup }) => backup === undefined).map(({ name }) => name.slice(1)),
     ];
-    if (replaced.length === 0) return lostOwners;
+    if (replaced.length === 0) return warnings;
     const advice = 'set replace = true or replace = false in the [[task]]';
-    return [
-      `${WARNING_OPENINGS.replaced}${shortList(replaced).join(', ')} in ${this.#folder}; ${advice}`,
-      ...lostOwners,
-    ];
+    return [`${WARNING_OPENINGS.replaced}${shortList(replaced).join(', ')} in ${this.#folder}; ${advice}`, ...warnings];
   }
 
   /** Removes the staging folder. @param folder another path to the folder of `out`, from a caller that holds it open */
@@ -195,23 +197,13 @@ export class Delivery {
     }
   }
 
-  /** Returns a warning if outputs could not get the owners of the files that they have replaced. */
-  async #lostOwners(done: readonly Move[], through: string): Promise<string[]> {
-    const lost: string[] = [];
-    for (const { name, existing } of done) {
-      if (existing === undefined || existing.uid === process.getuid?.()) continue;
-      const now = await entryAt(through + name).catch(() => undefined);
-      if (now !== undefined && now.uid !== existing.uid) lost.push(`${name.slice(1)} (owner ${existing.uid})`);
-    }
-    return lost.length === 0 ? [] : [`could not keep the owner of ${shortList(lost).join(', ')} in ${this.#folder}`];
-  }
-
-  async #moveAll(places: Places, old: ReplacedFiles): Promise<Move[]> {
+  async #moveAll(places: Places, old: ReplacedFiles): Promise<{ done: Move[]; warnings: string[] }> {
     const inputs = await inputSetOf(this.input);
     const out = join(this.#folder, '/', this.#name);
     const inputPaths = new Set([...inputs.paths, ...this.taskFiles]);
     const replace = old.isWatched && this.replace === true ? undefined : this.replace;
-    const moves = new OutputMoves(places, this.#folder, inputs, { out, inputPaths, replace }, old);
+    const umask = umaskOf(this.job) ?? OWN_UMASK;
+    const moves = new OutputMoves(places, this.#folder, inputs, { out, inputPaths, replace }, old, umask);
     const reserved = this.#name === '' && (await readdir(places.from)).find((name) => /^\.reelhost-/i.test(name));
     if (reserved)
       throw new TaskError(
@@ -222,6 +214,7 @@ export class Delivery {
     const moving = planned.filter(({ action }) => action !== 'keep');
     const inners = new Set(moving.map(({ name }) => name.slice(0, name.lastIndexOf('/'))));
     for (const inner of inners) await this.#requireReachable(places, inner);
+    await moves.adaptToSubfolders(planned);
     if (moving.length > 0 && inputs.overlaps(out))
       await recordOutputs({ task: this.job.task, out }, places.from, places.to);
     const staged = (await readdir(places.from, { recursive: true })).map((name) => `/${name}`);
@@ -231,7 +224,8 @@ export class Delivery {
       staged.filter((name) => !untouched.has(name)),
       places.to,
     );
-    return done;
+    const problems = shortList(moves.permissionProblems);
+    return { done, warnings: problems.length === 0 ? [] : [problems.join('; ')] };
   }
 
   /**

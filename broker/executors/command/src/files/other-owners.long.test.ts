@@ -57,7 +57,7 @@ describe.runIf(requires('root', 'program:setfacl'))("a colleague's file", { time
     [`setfacl -m u:${ME}:rw a`, '644'],
     ['chmod 444 a', '444'],
   ])('after `%s` is replaced by an output of mode %s, with a warning', async (script, mode) => {
-    const said = expect.stringContaining(`could not keep the owner of a (owner ${COLLEAGUE})`);
+    const said = expect.stringContaining(`/a could not get owner ${COLLEAGUE}`);
     expect(await deliverOver(script, { mode })).toMatchObject({ said, text: 'new', owner: ME });
   });
 

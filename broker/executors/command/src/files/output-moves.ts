@@ -1,7 +1,7 @@
 /**
  * Moves finished outputs from the staging folder into the output folder, as `decideReplacement` decides. Call `plan`,
- * which changes nothing, and then `apply`. The output folder is never listed, so moves take no longer in a folder with
- * many files.
+ * which changes nothing, then `adaptToSubfolders`, and then `apply`. The output folder is never listed, so moves take no
+ * longer in a folder with many files.
  */
 import type { Stats } from 'node:fs';
 import { chmod, lstat, readdir, realpath } from 'node:fs/promises';
@@ -14,6 +14,7 @@ import { TaskError } from '@reelhost/sdk';
 import { decideReplacement, type ExistingFile, type ReplaceRules, replacingMode } from './existing-file.js';
 import type { InputSet } from './input-guard.js';
 import type { ReplacedFiles } from './replaced-files.js';
+import { applySubfolderDefaults } from './subfolder-defaults.js';
 import { deniesWriting } from './write-access.js';
 
 /** This many files get their permissions together, and so are open at once. */
@@ -40,6 +41,9 @@ export interface Move {
 }
 
 export class OutputMoves {
+  /** A sentence for each output that could not get the permissions of the file that it replaces. */
+  readonly permissionProblems: string[] = [];
+
   /** @param folder the real path of `places.to` */
   constructor(
     private readonly places: Places,
@@ -47,6 +51,7 @@ export class OutputMoves {
     private readonly inputs: InputSet,
     private readonly rules: ReplaceRules,
     private readonly replaced: ReplacedFiles,
+    private readonly umask: number,
   ) {}
 
   /** @throws TaskError `output_blocked` */
@@ -55,6 +60,12 @@ export class OutputMoves {
     for (const name of (await readdir(this.places.from + inner)).sort())
       moves.push(...(await this.#planEntry(`${inner}/${name}`)));
     return moves;
+  }
+
+  /** Gives new outputs the defaults of their subfolders. It may replace a staged output with a copy. */
+  async adaptToSubfolders(moves: readonly Move[]): Promise<void> {
+    const names = moves.filter(({ action }) => action === 'create').map(({ name }) => name);
+    await applySubfolderDefaults({ ...this.places, umask: this.umask }, names);
   }
 
   /**
@@ -67,7 +78,11 @@ export class OutputMoves {
     const done: Move[] = [];
     for (const move of await this.#withBackups(moves)) {
       if (await this.#tryMove(move)) done.push(move);
-      else done.push(...(await this.apply(await this.#planEntry(move.name))));
+      else {
+        const again = await this.#planEntry(move.name);
+        await this.adaptToSubfolders(again);
+        done.push(...(await this.apply(again)));
+      }
     }
     return done;
   }
@@ -86,8 +101,16 @@ export class OutputMoves {
       if ((ownMode & 0o400) === 0) await chmod(from + name, 0o600).catch(throwIfDiskError);
       return [{ file: from + name, replaced: to + name, adapt, hasNoAttributes: plain.has(name) }];
     };
-    for (let at = 0; at < moves.length; at += FILES_AT_ONCE)
-      await inheritTogether((await Promise.all(moves.slice(at, at + FILES_AT_ONCE).map(heirOf))).flat());
+    for (let at = 0; at < moves.length; at += FILES_AT_ONCE) {
+      const some = moves.slice(at, at + FILES_AT_ONCE);
+      const failed = await inheritTogether((await Promise.all(some.map(heirOf))).flat());
+      for (const { name, existing, ownMode = 0o666 } of some) {
+        if (existing === undefined || !failed.includes(to + name)) continue;
+        const mode = replacingMode(ownMode, existing.mode & 0o777).toString(8);
+        const wanted = `owner ${existing.uid}, group ${existing.gid} and mode ${mode}`;
+        this.permissionProblems.push(`${this.folder + name} could not get ${wanted}`);
+      }
+    }
   }
 
   /** Makes all backups before the first move, so that no output moves if a backup fails. */

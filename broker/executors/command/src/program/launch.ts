@@ -9,6 +9,7 @@ import { runScript } from '@reelhost/daemon/platform/fixed-script';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { copyFolderOf } from '../files/copy-folder.js';
 import { type JobFiles, jobPaths, NO_FILES } from '../files/job-files.js';
+import { umaskOf } from '../files/job-umask.js';
 import { withPythonLines } from '../python-lines.js';
 import { fillArguments, fillPaths, type Negatives, PathList, parseValues, type Values } from './arguments.js';
 import { type JobOrder, orderedVariables, orderOf } from './job-order.js';
@@ -65,8 +66,6 @@ export interface Launch {
 
 type Program = Omit<Launch, 'env' | 'stdin'>;
 
-const OWN_UMASK = process.umask();
-
 /** @throws TaskError `invalid_args`, `no_order` */
 export async function launchOf(task: CommandTemplate, env: Launch['env'], job: TaskContext): Promise<Launch> {
   const order = orderOf(job);
@@ -116,9 +115,7 @@ async function filledTemplate(task: CommandTemplate, job: TaskContext): Promise<
   const argv = fillArguments(templates, values, directory, task.negatives);
   const outputs = task.outputs && fillPaths(task.outputs, values, directory, cwd);
   const words = [...argv, ...[...placeholdersOf(templates), ...Object.keys(ofJob)].map((name) => String(values[name]))];
-  // For another user's job, add this process's umask, which may be stricter than the umask that the broker has applied.
-  const umask = job.isForeign && job.umask !== undefined ? job.umask | OWN_UMASK : job.umask;
-  return { program, argv, cwd, umask, words, outputs, files };
+  return { program, argv, cwd, umask: umaskOf(job), words, outputs, files };
 }
 
 /** Returns a queued command as it was submitted, without filling any placeholder. */

@@ -1,0 +1,112 @@
+/** Compares the permissions of delivered outputs with those of files that a program writes in place. */
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { requires } from '@reelhost/fixtures/harness';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { makeDesk, sh } from '../sandbox/task.test-kit.js';
+import { Delivery } from './delivery.js';
+
+const host = vi.hoisted(() => ({ hasPerl: true }));
+vi.mock('@reelhost/daemon/fs/acl', async (original) => {
+  const real = await original();
+  const defaultAclsOf = async (folders) => (host.hasPerl ? real.defaultAclsOf(folders) : folders.map(() => undefined));
+  return { ...real, defaultAclsOf };
+});
+
+const SLOW = { timeout: 120_000 };
+const shell = (cwd: string, script: string) => execFileSync('sh', ['-ec', script], { cwd, encoding: 'utf8' });
+const permissionsIn = (folder: string) => shell(folder, 'find . | sort | xargs getfacl -n');
+const FOLDERS = [
+  ['a default ACL that shuts others out', 'setfacl -dm o::- sub'],
+  ['a default ACL that grants more than the umask', 'setfacl -dm u:4321:rwx sub'],
+  ['a setgid group', 'chgrp 4321 sub; chmod g+s sub'],
+  ['both', 'chgrp 4321 sub; chmod g+s sub; setfacl -dm u:4322:r,o::- sub'],
+  ["neither of its parent's defaults", 'chgrp 4321 .; chmod g+s .; setfacl -dm u:4322:rwx,o::- .'],
+  ["its parent's defaults", 'chgrp 4321 . sub; chmod g+s . sub; setfacl -dm u:4322:rwx,o::- . sub'],
+  ['no defaults', ':'],
+];
+
+async function twoFolders(setUp: string) {
+  const desk = await makeDesk();
+  const [hand, job] = [desk.path('hand'), desk.path('job')];
+  for (const folder of [hand, job]) {
+    mkdirSync(`${folder}/sub`, { recursive: true });
+    shell(folder, setUp);
+  }
+  return { desk, hand, job };
+}
+
+describe.runIf(requires('root', 'bubblewrap', 'program:setfacl', 'perl')).each([true, false])(
+  'Perl: %s',
+  SLOW,
+  (hasPerl) => {
+    beforeEach(() => {
+      host.hasPerl = hasPerl;
+    });
+
+    test.each(FOLDERS)("a sandbox's new outputs follow a subfolder with %s", async (_, setUp) => {
+      const { desk, hand, job } = await twoFolders(setUp);
+      const script = `mkdir -p sub/new/deep; for f in a sub/a sub/new/deep/a; do echo text >$f; done
+        : >p; chmod 777 p; cp p sub/program; rm p
+        mkdir -m 700 sub/own; : >sub/secret; chmod 600 sub/secret; touch -d @1000 sub/a`;
+      shell(hand, `umask 022; ${script}`);
+      const { result } = await desk.run(sh(`cd "$1"; ${script}`, '{out}'), { args: { out: `${job}/` } });
+      expect(result).toEqual({ exitCode: 0, stdout: '', stderr: '' });
+      expect(permissionsIn(job)).toBe(permissionsIn(hand));
+      expect([readFileSync(`${job}/sub/a`, 'utf8'), statSync(`${job}/sub/a`).mtimeMs]).toEqual(['text\n', 1_000_000]);
+    });
+
+    test.each(FOLDERS)('downloads follow a subfolder with %s', async (_, setUp) => {
+      for (const umask of [0o002, 0o022, 0o077]) {
+        const { hand, job } = await twoFolders(setUp);
+        shell(hand, `umask ${umask.toString(8)}; mkdir sub/new; touch a sub/a sub/new/a`);
+        const delivery = new Delivery(`${job}/`, '', { jobId: 'job', task: 't', umask });
+        const publish = async (_path, to) => {
+          mkdirSync(dirname(to), { recursive: true });
+          writeFileSync(to, '');
+          return { bytes: 0, sha256: '' };
+        };
+        const files = ['a', 'sub/a', 'sub/new/a'].map((suffix) => ({ suffix, file: { path: 'any', bytes: 0 } }));
+        await delivery.prepare();
+        await delivery.fetch({ publish }, [{ suffix: 'sub/new' }, ...files]);
+        await delivery.commit().finally(() => delivery.discard());
+        expect(permissionsIn(job)).toBe(permissionsIn(hand));
+      }
+    });
+
+    test.each([
+      [':', false],
+      ['chgrp 4321 sub; chmod g+s sub', false],
+      ['setfacl -dm o::- sub', true],
+      ['setfacl -dm o::- . sub', !hasPerl],
+    ])('after `%s`, an output is copied: %s', async (setUp, isCopied) => {
+      const { desk, job } = await twoFolders(setUp);
+      const command = sh('cd "$1"; mkdir sub; : >sub/a; stat -c %i sub/a', '{out}');
+      const inode = Number(await desk.print(command, { args: { out: `${job}/` } }));
+      expect([statSync(`${job}/sub/a`).ino !== inode, readdirSync(`${job}/sub`)]).toEqual([isCopied, ['a']]);
+    });
+  },
+);
+
+test.runIf(requires('bubblewrap', 'root', 'fuse-disks'))(
+  'a job warns if a mount refuses the old mode',
+  SLOW,
+  async () => {
+    const desk = await makeDesk();
+    desk.write('behind/closed', 'old', 0o640);
+    desk.write('behind/open', 'old', 0o644);
+    const warningsFor = async (name: string) =>
+      (await desk.run(sh('echo old | tr -d "\\n" >"$1"', '{out}'), { args: { out: desk.path(`drive/${name}`) } }))
+        .result.warnings;
+    shell(desk.home, 'mkdir drive; bindfs --chmod-deny --chgrp-deny behind drive');
+    try {
+      expect(await warningsFor('closed')).toEqual([
+        `${desk.path('drive/closed')} could not get owner 0, group 0 and mode 640`,
+      ]);
+      expect(await warningsFor('open')).toBeUndefined();
+    } finally {
+      shell(desk.home, 'umount -l drive');
+    }
+  },
+);
