@@ -21,6 +21,9 @@ import { eventually, type Owner } from '../../tests/owner.js';
 const SCRIPT = 'grep -q good "$0" && basename "$0" >> ~/runs';
 const TASK = `[[task]]\nname = "note"\ncommand = ["sh", "-c", '${SCRIPT}', "{file}"]\noutputs = []\n`;
 const WATCH = `[[watch]]\nfolder = "~/in"\ntask = "note"\nargs = { file = "{in}" }\nsettle_sec = 1\n`;
+const COPY = 'basename "$0" >> ~/runs; grep -q skip "$0" || { grep -q good "$0" && cp "$0" "$1"; }';
+const COPY_TASK = `[[task]]\nname = "copy"\ncommand = ["sh", "-c", '${COPY}', "{file}", "{out}"]\n`;
+const COPY_WATCH = `${COPY_TASK}[[watch]]\nfolder = "~/in"\nout = "~/out"\ntask = "copy"\nsettle_sec = 1\n`;
 const HOST = table(['idle', 'unhealthy']) + TASK;
 
 const states = (owner: Owner) => notices(owner).map((line) => line.split('|')[0]);
@@ -164,6 +167,40 @@ describe.runIf(requires('linux', 'root', 'mount', 'system-ffmpeg'))('on a disk o
     await untilWatch(owner, { left: 5, reason: null });
     owner.remove('data/h');
     await untilWatch(owner, { left: 4, reason: null });
+  });
+
+  const remount = (path: string, option: string) => execFileSync('mount', ['-o', `remount,${option}`, path]);
+  const fill = (owner: Owner) => expect(() => owner.write('out/fill', 'x'.repeat(3 << 20))).toThrow('ENOSPC');
+
+  test.for(['full', 'read-only'])('a task that fails on a %s disk holds the further files', async (how, { owner }) => {
+    await withDisk(owner, 'out', '2m', async (out) => {
+      if (how === 'full') fill(owner);
+      else remount(out, 'ro');
+      for (const name of ['a', 'b', 'c']) owner.write(`in/${name}`, 'good');
+      await owner.up(COPY_WATCH);
+      await untilWatch(owner, { left: 2, reason: `the disk of ${out} is ${how}` });
+      expect([await codes(owner), owner.runs()]).toEqual([['watch_held'], ['a']]);
+      remount(out, 'rw,size=8m');
+      await untilWatch(owner, { left: 0, reason: null });
+      expect([await codes(owner), owner.runs()]).toEqual([[], ['a', 'b', 'c']]);
+      expect(readdirSync(out).filter((name) => name.startsWith('.part'))).toEqual([]);
+    });
+  });
+
+  test('--once stops at a full disk only after a task with {out} has failed there', async ({ owner }) => {
+    const once = (...words: string[]) => owner.run(...'watch in --out out --once --settle 50ms'.split(' '), ...words);
+    await withDisk(owner, 'out', '2m', async (out) => {
+      fill(owner);
+      for (const [name, text] of Object.entries({ a: 'skip', b: 'bad', c: 'bad', d: 'good' }))
+        owner.write(`in/${name}`, text);
+      await owner.up(TASK + COPY_TASK);
+      expect(await once('--task', 'copy')).toMatchObject({ code: 4, err: expect.stringContaining('is full') });
+      expect(owner.runs()).toEqual(['a', 'b']);
+      expect((await once('--task', 'note', '--args', '{"file":"{in}"}')).code).toBe(1);
+      remount(out, 'size=8m');
+      expect((await once('--task', 'copy')).code).toBe(1);
+      expect(owner.runs()).toEqual(['a', 'b', 'd', 'c', 'd']);
+    });
   });
 
   test('a full disk is unhealthy, also while its file waits for an hour', async ({ owner, time }) => {
@@ -330,6 +367,27 @@ describe.runIf(requires('faulty-disk'))('on a share', () => {
     await untilWatch(owner, { left: 3, reason: null });
     expect(await codes(owner)).toEqual([]);
   });
+
+  withShare.for(['passes', 'lasts'])(
+    'a task whose backup meets a disk error that %s gets up to three jobs',
+    async (how, { owner, mount, time }) => {
+      const disk = await mount('out');
+      owner.write('in/a', 'good');
+      await owner.up(COPY_WATCH);
+      await eventually(async () => expect(await owner.ok('jobs')).toContain('done'));
+      await untilWatch(owner, { left: 0 });
+      owner.write('out/a', 'corrected');
+      await disk.fail({ call: 'mkdir', lasting: true });
+      owner.write('in/a', 'good again');
+      await untilWatch(owner, { left: 1, reason: expect.stringContaining('cannot be kept as a backup') });
+      expect([await codes(owner), owner.runs()]).toEqual([['watch_held'], ['a']]);
+      if (how === 'passes') await disk.heal();
+      await time.during(untilWatch(owner, { left: 0, reason: null }));
+      expect(owner.runs()).toEqual(how === 'passes' ? ['a', 'a'] : ['a']);
+      const { jobs } = JSON.parse(await owner.ok('jobs', '--failed', '--json'));
+      expect(jobs).toHaveLength(how === 'passes' ? 1 : 3);
+    },
+  );
 
   withShare('a folder that fails with EIO holds its files back', async ({ owner, mount }) => {
     const disk = await mount('in');

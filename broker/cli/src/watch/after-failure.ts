@@ -1,4 +1,5 @@
 /** Decides what a watch does next when a file's job did not succeed. */
+import { UNSTARTED } from '@reelhost/daemon/kept/task-copies';
 import { fieldsOf } from '../core/json-fields.js';
 
 /** Describes how a watched file's job has failed. */
@@ -59,6 +60,11 @@ const INPUT_CHANGED_OR_MISSING = new Set(['input_changed', 'input_missing']);
 export function isShortage({ type, retryable, details }: Failure): boolean {
   const { reason } = fieldsOf(details);
   return type === 'memory_limit' && !retryable && (reason === 'killed' || reason === 'shared_bound');
+}
+
+/** Whether a disk error has kept a task's program from starting, so that another job repeats nothing. */
+export function isUnstarted({ type, details }: Pick<Failure, 'type' | 'details'>): boolean {
+  return type === 'file_error' && fieldsOf(details)['reason'] === UNSTARTED.reason;
 }
 
 /**

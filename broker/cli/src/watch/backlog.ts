@@ -6,7 +6,7 @@ import { byWhom } from '../core/canceller.js';
 import { fieldsOf, numberOf } from '../core/json-fields.js';
 import { noticesOf } from '../run/preset-result.js';
 import { endOf } from '../wait/job-end.js';
-import { afterTaskFailure, type NextStep } from './after-failure.js';
+import { afterTaskFailure, DISK_UNAVAILABLE, isUnstarted, type NextStep } from './after-failure.js';
 import { CurrentJobs } from './current-job.js';
 import { type Delay, isDiskFaultCode } from './disk-faults.js';
 import { DueFiles, type Work } from './due-files.js';
@@ -74,6 +74,11 @@ export class Backlog {
   /** Whether a file has failed during this run, or the last listing has a file that failed in any run. */
   get hasFailures(): boolean {
     return this.#ended.failed > 0 || this.#files.holdsFailedFile;
+  }
+
+  /** Whether the file's last job has failed, and the watch will not repeat it. */
+  hasGivenUp(name: string): boolean {
+    return this.#memory.of(name)?.state === 'failed';
   }
 
   get tally(): Record<'done' | 'failed' | 'skipped', number> {
@@ -182,6 +187,7 @@ export class Backlog {
         this.#ended.done += 1;
         return reporter.report({ event: 'done', ...about, result: result?.value() ?? null });
       }
+      if (state === 'failed' && isUnstarted(error)) return this.#failUnstarted(memo, job, error.message);
       const isSent = fieldsOf(error.details)['sentTo'] !== undefined;
       const failure = { ...error, isSent, isCancelled: state === 'cancelled' };
       return this.#fail(memo, job, afterTaskFailure(failure, triesBefore(memo), options.once === true), error);
@@ -200,6 +206,13 @@ export class Backlog {
     const { next, counts } = this.#encodes.afterFailure(memo, { ...outcome.error, isCancelled });
     const message = isCancelled ? `it was cancelled${byWhom(outcome.error)}` : outcome.error.message;
     this.#fail({ ...memo, ...counts }, job, next, { type: outcome.error.type, message });
+  }
+
+  /** Nothing has run, so the rules for an encode's disk error apply, and the `edit` of the last job still holds. */
+  #failUnstarted(memo: Attempt, job: string, message: string): void {
+    const failure = { type: DISK_UNAVAILABLE, message, retryable: false, isCancelled: false };
+    const { next, counts } = this.#encodes.afterFailure(memo, failure);
+    this.#fail({ ...memo, ...counts, edit: this.#memory.of(memo.name)?.edit }, job, next, failure);
   }
 
   #fail(memo: Attempt, job: string, next: NextStep, { type, message }: { type: string; message: string }): void {

@@ -2,6 +2,8 @@
  * Counts how often a file's encodes have failed with a disk error or a memory shortage. A disk error does not count if
  * a folder was missing during the job. The missing folder is noted in the state file (`Memo.lostFolder`), because
  * `--once` exits before such a job ends, and only the next run sees its failure.
+ *
+ * It also counts the disk errors that have kept a task's program from starting.
  */
 import { afterFailure, DISK_UNAVAILABLE, type Failure, isShortage, type NextStep } from './after-failure.js';
 import { statFile } from './folder.js';

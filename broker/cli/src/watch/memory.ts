@@ -68,7 +68,7 @@ export interface Memo {
    * that job ends, so that successive changes can be counted. Since 0.8.0.
    */
   readonly edit?: Edit | undefined;
-  /** How many of the file's encodes have failed with a disk error, see encode-attempts.ts. Since 0.11.0. */
+  /** How many of the file's jobs have failed with a disk error, see encode-attempts.ts. Since 0.11.0. */
   readonly diskErrors?: number | undefined;
   /** How many of the file's encodes have failed with a memory shortage. Since 0.13.0. */
   readonly shortages?: number | undefined;

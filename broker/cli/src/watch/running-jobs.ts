@@ -6,8 +6,9 @@
  * instead of submitting another, and two watches with the same folders and command share their jobs. current-job.ts
  * orders the jobs of a file's successive versions.
  */
+import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { removeSpares, sweepSpares } from '@reelhost/daemon/kept/spare-copies';
-import { copyFailureText } from '@reelhost/daemon/kept/task-copies';
+import { copyFailureText, UNSTARTED } from '@reelhost/daemon/kept/task-copies';
 import { type BrokerClient, BrokerError, type JobHandle, type JobOutcome } from '@reelhost/sdk';
 import { untilLost } from '../client/host/local-host.js';
 import { shortId } from '../client/jobs/job-ids.js';
@@ -18,9 +19,10 @@ import { readStepWarnings } from '../client/steps/step-warnings.js';
 import { CommandError } from '../exit-codes.js';
 import { type Confinement, readConfinement } from '../run/confinement.js';
 import { withoutFigures, withShortIds } from '../terminal/wait-reasons.js';
+import { stateOf } from '../wait/job-end.js';
 import type { Attempt, Backlog } from './backlog.js';
 import { continueSteps, findRetried, hasChangedStep, submitOnce } from './file-job.js';
-import { hasFilledDisk } from './filled-disk.js';
+import { findWriteFault, hasFilledDisk, isOnOutDisk } from './filled-disk.js';
 import { printFirstRunHint } from './first-run-hint.js';
 import type { WatchedFile } from './folder.js';
 import { jobIdOf } from './identity.js';
@@ -37,6 +39,8 @@ export interface JobsWatcher {
   onSubmitted(): void;
   /** A job could not be submitted. If this throws, the watch ends. */
   onRefusal(error: CommandError | BrokerError): void;
+  /** A task has failed while the output folder's disk takes no writes. */
+  onUnwritable(): void;
   onFreeSlot(): void;
   onDeadlock(error: CommandError | undefined): void;
 }
@@ -160,8 +164,8 @@ export class RunningJobs {
   }
 
   /**
-   * Has the earlier results kept that a task's job may overwrite. If a copy fails although both folders exist, the file
-   * is recorded as failed.
+   * Has the earlier results kept that a task's job may overwrite. If a copy fails although both folders exist, that
+   * is recorded as the outcome of the job.
    * @returns whether the job may be submitted, which is false if a lasting copy has failed or a folder is missing
    */
   async #orderCopies(client: BrokerClient, memo: Attempt, id: string, outName: string): Promise<boolean> {
@@ -173,8 +177,10 @@ export class RunningJobs {
       return this.watcher.checkFolders() === undefined;
     } catch (cause) {
       if (this.watcher.checkFolders() !== undefined) return false;
-      const error = { type: 'file_error', message: copyFailureText(cause), retryable: false };
+      const details = isDiskError(cause) && { details: UNSTARTED };
+      const error = { type: 'file_error', message: copyFailureText(cause), retryable: false, ...details };
       this.backlog.record(memo, id, { state: 'discarded', error });
+      await this.#checkOutDisk(memo.name);
       return false;
     }
   }
@@ -213,8 +219,19 @@ export class RunningJobs {
     if (outcome.state === 'discarded') this.watcher.checkFolders();
     this.#open.delete(memo);
     this.backlog.record(ended, job.jobId, outcome, mayEdit, collected?.inputCopy);
+    if (stateOf(outcome) === 'failed') await this.#checkOutDisk(memo.name);
     // Check ffmpeg's sandbox again, because a paused host may have started its executor only after the submission.
     await this.#reportConfinement(client);
+  }
+
+  /**
+   * Tests the output folder's disk after a task with `{out}` has failed, because its exit code does not tell why. A full
+   * disk alone stops nothing, as the task may free space or write nothing there.
+   */
+  async #checkOutDisk(name: string): Promise<void> {
+    const { out, feed } = this.setup;
+    if (!feed.overwrites || !this.backlog.hasGivenUp(name) || this.watcher.checkFolders() !== undefined) return;
+    if ((await isOnOutDisk(out, name)) && (await findWriteFault(out)) !== undefined) this.watcher.onUnwritable();
   }
 
   /**

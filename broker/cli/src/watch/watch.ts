@@ -19,6 +19,7 @@ import { Backlog } from './backlog.js';
 import { type Delay, isDiskFault } from './disk-faults.js';
 import type { Work } from './due-files.js';
 import { feedOf } from './feed.js';
+import { findWriteFault } from './filled-disk.js';
 import { FolderPresence } from './folder-presence.js';
 import { LeftFiles, statusDirOf } from './left-files.js';
 import { UnrecordedJobError } from './memory.js';
@@ -68,6 +69,8 @@ class Watcher {
   /** Why all files wait, until `#heldUntil`. */
   #held: Delay | undefined;
   #isOutMissing = false;
+  /** Set from a task's failure on an output disk that takes no writes, until a test write succeeds. */
+  #wasUnwritable = false;
   #isStopped = false;
   /**
    * The error that ends a deadlocked watch, which is detected only under `--once`. A deadlock occurs if the watch runs
@@ -90,6 +93,9 @@ class Watcher {
       checkFolders: () => this.#checkFolders(),
       onSubmitted: () => setup.reporter.forget(HELD),
       onRefusal: (error) => this.#holdAfter(error),
+      onUnwritable: () => {
+        this.#wasUnwritable = true;
+      },
       onFreeSlot: () => this.#wake(),
       onDeadlock: (error) => {
         this.#deadlockError = error;
@@ -145,6 +151,7 @@ class Watcher {
       // Check the mount, because the empty mount point of a removed memory card would look as if all files were done.
       if (needsMount && !mountPoints().includes(folder))
         throw new CommandError(ExitCode.unhealthy, `${folder} is no longer mounted`);
+      if (this.#wasUnwritable && ready.length > 0) await this.#holdIfUnwritable();
       // Publish before a job can end, so that `wait` knows of the further files however short that job is.
       if (this.#jobs.size === 0 && !wasBusy) this.#publish();
       for (const [at, file] of (this.#isHeld() ? [] : ready).entries()) {
@@ -220,6 +227,14 @@ class Watcher {
       await this.outage.update(this.setup, this.#jobs.names, this.#isOutMissing);
       return { ready: [], waiting: 0, growing: 1 };
     }
+  }
+
+  /** Delays all files while the output folder's disk takes no writes. @throws CommandError under `--once` */
+  async #holdIfUnwritable(): Promise<void> {
+    const reason = await findWriteFault(this.setup.out);
+    if (reason === undefined) this.#wasUnwritable = false;
+    else if (this.setup.options.once === true) throw new CommandError(ExitCode.unhealthy, reason);
+    else this.#hold({ reason, isDiskFault: true }, RETRY_MS);
   }
 
   /** Delays all files after a job could not be submitted. @throws CommandError usage, unless `up` runs the watch */

@@ -138,6 +138,9 @@ async function copyOnce(
   return hasDropped;
 }
 
+/** The `details` of a job's error if a disk error during its copies has kept its program from ever starting. */
+export const UNSTARTED = { reason: 'disk_error_before_start' } as const;
+
 export function copyFailureText(cause: unknown): string {
   const advice = isDiskError(cause)
     ? 'check the disk or share'

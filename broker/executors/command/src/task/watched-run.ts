@@ -1,4 +1,5 @@
 /** Keeps the earlier results of a watched file around a program that writes in place. */
+import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { answersSoon, waitForDisks } from '@reelhost/daemon/fs/disk-wait';
 import type { runScript } from '@reelhost/daemon/platform/fixed-script';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
@@ -13,12 +14,14 @@ export async function keepingResults<Result>(
   const watched = watchedJobOf(job);
   if (watched === undefined || watched.order.keepsNothing) return work();
   const { files, order } = watched;
-  const { copyBeforeJob, copyFailureText, settleCopies } = await import('@reelhost/daemon/kept/task-copies');
+  const { copyBeforeJob, copyFailureText, settleCopies, UNSTARTED } = await import('@reelhost/daemon/kept/task-copies');
   const folders = [order.out?.folder, order.input?.folder].filter((folder) => folder !== undefined);
   await waitForDisks(folders, job.signal, run);
   await copyBeforeJob(files, order, job.signal).catch((cause: unknown) => {
     job.signal.throwIfAborted();
-    throw new TaskError('file_error', copyFailureText(cause), { cause });
+    // An earlier attempt may have run the program.
+    const isUnstarted = isDiskError(cause) && job.attempt === 1;
+    throw new TaskError('file_error', copyFailureText(cause), { cause, ...(isUnstarted && { details: UNSTARTED }) });
   });
   let hasFailed = true;
   try {

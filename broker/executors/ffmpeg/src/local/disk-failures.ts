@@ -6,10 +6,10 @@
 import { dirname } from 'node:path';
 import type { LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
 import { diskErrorCode } from '@reelhost/daemon/fs/disk-errors';
+import { probeWrite, WRITE_PROBE_BYTES } from '@reelhost/daemon/fs/write-probe';
 import { fullDiskCode } from '@reelhost/protocol/internal';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import { TailBuffer } from '@reelhost/session-ops/core/output-tail';
-import { probeWrite, WRITE_PROBE_BYTES } from '@reelhost/session-ops/session/write-probe';
 import { isDiskFull, isLackOfSpace } from '../core/disk-full.js';
 import { execute } from '../ops/media-ops.js';
 import { firstDiskError } from './cut-inputs.js';

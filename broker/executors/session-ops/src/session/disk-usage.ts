@@ -10,10 +10,10 @@ import { rm, rmdir } from 'node:fs/promises';
 import { MAX_DEPTH, walkSession } from '@reelhost/daemon/contracts/pins';
 import { removeTree, type TreeEntry } from '@reelhost/daemon/fs/folder-tree';
 import { walkOwnTree } from '@reelhost/daemon/fs/tree-walk';
+import { probeWrite } from '@reelhost/daemon/fs/write-probe';
 import { diskSpace, settleDisk } from '@reelhost/daemon/platform/disk-space';
 import { TaskError } from '@reelhost/sdk';
 import type { SourceCache } from '../cache/source-cache.js';
-import { probeWrite } from './write-probe.js';
 
 /** The bounds of one session. `fileBytes` is that of a single file. */
 export interface SessionBounds {

@@ -3,9 +3,10 @@ import { randomUUID } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fullDiskCode } from '@reelhost/protocol/internal';
-import { RESERVED_PREFIX } from './session-path.js';
 
 export const WRITE_PROBE_BYTES = 1 << 20;
+/** Sessions reserve names with this prefix, and a watch skips them because they are hidden. */
+const PREFIX = '.part-';
 const WRITE_ERRORS = ['ENOSPC', 'EDQUOT', 'EROFS', 'EIO'] as const;
 
 /**
@@ -13,7 +14,7 @@ const WRITE_ERRORS = ['ENOSPC', 'EDQUOT', 'EROFS', 'EIO'] as const;
  * or failing, and undefined otherwise.
  */
 export async function probeWrite(folder: string): Promise<(typeof WRITE_ERRORS)[number] | undefined> {
-  const path = join(folder, `${RESERVED_PREFIX}${randomUUID()}`);
+  const path = join(folder, `${PREFIX}${randomUUID()}`);
   try {
     await writeFile(path, Buffer.alloc(WRITE_PROBE_BYTES, 1), { flag: 'wx', mode: 0o600 });
     return undefined;
