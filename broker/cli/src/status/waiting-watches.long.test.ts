@@ -153,20 +153,35 @@ describe.runIf(requires('linux', 'root', 'mount', 'system-ffmpeg'))('on a disk o
     await untilWatch(owner, { left: 0, reason: null });
   });
 
-  test('a link that leads to another folder now no longer waits for its old disk', async ({ owner }) => {
-    await withDisk(owner, 'card', '1m', async () => {
-      symlinkSync('card', join(owner.dir, 'in'));
+  /** Leaves a stopped host, whose watch has three files left on an unmounted card. `in` is a link to `target`. */
+  const leaveLinkedCard = (owner: Owner, target: string) =>
+    withDisk(owner, 'card', '1m', async () => {
+      mkdirSync(join(owner.dir, target), { recursive: true });
+      symlinkSync(target, join(owner.dir, 'in'));
       await owner.up(HOST + WATCH);
       await addThreeFiles(owner);
       await owner.ok('stop', '--wait');
     });
-    owner.remove('in');
-    for (const name of ['d', 'e', 'f', 'g', 'h']) owner.write(`data/${name}`, 'good');
-    symlinkSync('data', join(owner.dir, 'in'));
+
+  test.for([2, 5])(
+    'a link that leads to another folder, of %i files, forgets its old disk',
+    async (left, { owner }) => {
+      await leaveLinkedCard(owner, 'card');
+      owner.remove('in');
+      for (let at = 1; at <= left; at += 1) owner.write(`data/${at}`, 'good');
+      symlinkSync('data', join(owner.dir, 'in'));
+      await owner.up(HOST + WATCH);
+      await untilWatch(owner, { left, further: left - 1, reason: null });
+      owner.remove(`data/${left}`);
+      await untilWatch(owner, { left: left - 1, reason: null });
+    },
+  );
+
+  test.for(['card', 'card/clips'])('a link to the unmounted %s holds its files back', async (target, { owner }) => {
+    await leaveLinkedCard(owner, target);
     await owner.up(HOST + WATCH);
-    await untilWatch(owner, { left: 5, reason: null });
-    owner.remove('data/h');
-    await untilWatch(owner, { left: 4, reason: null });
+    await untilWatch(owner, { left: 3, isDiskFault: true });
+    expect(await codes(owner)).toEqual(['watch_held']);
   });
 
   const remount = (path: string, option: string) => execFileSync('mount', ['-o', `remount,${option}`, path]);

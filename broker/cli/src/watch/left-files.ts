@@ -82,8 +82,9 @@ export class LeftFiles {
   /** Returns a message if the files that are left have gone with their disk, whose empty mount point remains. */
   unmountedReason(folder: string): string | undefined {
     const mount = this.#mount;
-    if (this.count === 0 || mount === null || mountPoints().includes(mount) || !isEmptyFolder(mount)) return undefined;
-    return unmountedText(mount, folder);
+    // A symbolic link may lead to another disk by now.
+    if (this.count === 0 || mount === null || !liesOnMount(folder, mount)) return undefined;
+    return mountPoints().includes(mount) || !isEmptyFolder(mount) ? undefined : unmountedText(mount, folder);
   }
 
   /**
@@ -100,7 +101,7 @@ export class LeftFiles {
     this.#total = now < this.#returnsUntil ? Math.min(this.#total, found + growing) : found;
     if (!isFresh || this.count === 0) return;
     // Keep the mount point of the folder's disk, if that has gone since the scan listed its files.
-    if (liesOnMount(folder, this.#mount ?? '/') && this.unmountedReason(folder) !== undefined) return;
+    if (this.unmountedReason(folder) !== undefined) return;
     this.#mount = mountPoints().findLast((path) => liesOnMount(folder, path)) ?? null;
     this.#shares = [folder, out].filter(isOnShare);
   }
