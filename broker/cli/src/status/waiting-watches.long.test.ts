@@ -105,6 +105,45 @@ test('files that have gone with their folder stay left, also after a restart', a
   expect(await codes(owner)).toEqual([]);
 });
 
+test.for([
+  { end: 'completes', file: 'good', left: 0, troubles: [] },
+  { end: 'fails', file: 'bad', left: 1, troubles: ['watch_held'] },
+])('an absent card counts by its last job, which $end during a stop', async (facts, { owner }) => {
+  const host = TASK.replace('grep', 'touch ~/began; until [ -e ~/go ]; do sleep 0.1; done; grep') + WATCH;
+  owner.write('in/a', facts.file);
+  await owner.up(host);
+  await eventually(() => statSync(join(owner.dir, 'began')));
+  const stop = owner.start('stop', '--wait');
+  await eventually(async () => expect((await owner.status()).watches).toEqual([]));
+  owner.write('go');
+  await stop.ended;
+  move(owner, 'in', 'card');
+  await owner.up(host);
+  await untilWatch(owner, { left: facts.left, isDiskFault: true });
+  expect(await codes(owner)).toEqual(facts.troubles);
+});
+
+test.for([
+  { end: 'completes', task: TASK.replace('grep -q good "$0"', 'true'), left: 2 },
+  { end: 'fails', task: TASK, left: 3 },
+])('a job that is queued across a restart and then $end leaves $left of 3 files', async ({ task, left }, { owner }) => {
+  const restart = async () => {
+    await owner.ok('stop', '--wait');
+    await owner.up(task + WATCH);
+  };
+  mkdirSync(join(owner.dir, 'in'));
+  await owner.up(task + WATCH);
+  await addThreeFiles(owner);
+  move(owner, 'in', 'card');
+  await restart();
+  await untilWatch(owner, { left: 3, isDiskFault: true });
+  await owner.ok('resume');
+  await eventually(async () => expect(await owner.ok('jobs', '--all')).toMatch(/1 job: 1 (done|failed)/));
+  await untilWatch(owner, { left });
+  await restart();
+  await untilWatch(owner, { left, isDiskFault: true });
+});
+
 test('files that arrive while the output folder is missing are left, at the start and later', async ({ owner }) => {
   mkdirSync(join(owner.dir, 'in'));
   await owner.up(`${HOST + WATCH}out = "~/disk/out"\n`);

@@ -2,11 +2,14 @@
  * Counts the files that a watch has left, and publishes that count with the reason why the watch waits.
  *
  * Files that cannot be seen are still left. So the last count stays while the folder is missing or unmounted, and
- * afterwards until the files have settled again. A `[[watch]]` also keeps it across a restart.
+ * afterwards until the files have settled again. A `[[watch]]` also keeps it across a restart, less the
+ * files whose jobs have completed meanwhile.
  */
 import { statSync } from 'node:fs';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run-task';
 import { liesOnMount } from '@reelhost/daemon/platform/mounts';
+import { codeOf, inspect } from '../client/connect/connection.js';
+import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';
 import { locateHost } from '../client/host/locate-host.js';
 import { readWatchStatus, sweepWatchStatuses, writeWatchStatus } from '../client/state-dir/watch-status.js';
 import { runningHost } from '../config/paths.js';
@@ -42,12 +45,18 @@ export async function statusDirOf(options: WatchOptions): Promise<string> {
 export class LeftFiles {
   /** How many files this watch has finished or given up. */
   ended = (): number => 0;
+  /** The ids of the jobs whose outcome this watch has yet to record. */
+  followed = (): string[] => [];
   readonly #stateDir: string;
   readonly #key: string;
+  /** The watched folder, if the watch had files left before its restart. */
+  readonly #keptFolder: string | undefined;
   /** The files that were left at the last count, plus those that had ended by then. */
   #total: number;
   #mount: string | null;
   #shares: readonly string[];
+  /** The jobs that the watch followed before its restart, until they have ended or their files are counted again. */
+  readonly #earlierJobs: Set<string>;
   /** Until when unsettled files are taken for those of the last count. Undefined before a scan has seen them again. */
   #returnsUntil: number | undefined;
   #published = '';
@@ -66,8 +75,17 @@ export class LeftFiles {
     this.#total = stored?.watch.left ?? 0;
     this.#mount = stored?.mount ?? null;
     this.#shares = stored?.shares ?? [];
-    // Publish before the first access to the folder, which may hang.
-    if (stored?.isKept === true) this.publish(stored.watch.folder, 0, undefined);
+    this.#earlierJobs = new Set(stored?.jobs);
+    this.#keptFolder = stored?.isKept === true ? stored.watch.folder : undefined;
+  }
+
+  /** Publishes the count from before a restart. Call it before the first access to the folder, which may hang. */
+  async resume(): Promise<void> {
+    if (this.#keptFolder === undefined) return;
+    // Publish before asking the broker too, so that the host does not seem idle meanwhile.
+    this.publish(this.#keptFolder, 0, undefined);
+    await this.dropCompleted();
+    this.publish(this.#keptFolder, 0, undefined);
   }
 
   get count(): number {
@@ -77,6 +95,22 @@ export class LeftFiles {
   /** Records that the files cannot be counted now. */
   noteOutage(): void {
     this.#returnsUntil = undefined;
+  }
+
+  /** Stops counting the files whose jobs from before the restart have completed. It never rejects. */
+  async dropCompleted(): Promise<void> {
+    for (const id of this.#earlierJobs) {
+      try {
+        const { socket } = runningHost(this.options);
+        const { data } = await askBroker(socket, ANSWER_WITHIN_MS, (client) => inspect(client, 'job', { id }));
+        if (data.state === 'completed') this.#total -= 1;
+        if (['completed', 'discarded', 'cancelled'].includes(data.state)) this.#earlierJobs.delete(id);
+      } catch (error) {
+        // If the broker does not answer, the next poll of the outage asks again.
+        if (codeOf(error) !== 'not_found' && codeOf(error) !== 'job_expired') return;
+        this.#earlierJobs.delete(id);
+      }
+    }
   }
 
   /** Returns a message if the files that are left have gone with their disk, whose empty mount point remains. */
@@ -97,6 +131,8 @@ export class LeftFiles {
     const found = ended + others + ready.length + waiting;
     const isFresh = this.count === 0 || this.#returnsUntil === undefined;
     this.#returnsUntil ??= now + (this.options.settle ?? 0) + RETURN_MS;
+    // Once the files are counted again, their earlier jobs must not be subtracted as well.
+    if (found > 0 || growing < this.#total) this.#earlierJobs.clear();
     if (found >= this.#total) this.#returnsUntil = 0;
     this.#total = now < this.#returnsUntil ? Math.min(this.#total, found + growing) : found;
     if (!isFresh || this.count === 0) return;
@@ -112,7 +148,8 @@ export class LeftFiles {
     const left = Math.max(this.count, submitted);
     const why = { reason: delay?.reason ?? null, isDiskFault: delay?.isDiskFault ?? false };
     const watch = { pid: process.pid, folder, task, left, further: left - submitted, ...why };
-    const status = { watch, mount: this.#mount, shares: this.#shares, isKept: attached === true && left > 0 };
+    const jobs = [...this.#earlierJobs, ...this.followed()];
+    const status = { watch, mount: this.#mount, shares: this.#shares, jobs, isKept: attached === true && left > 0 };
     const text = JSON.stringify(status);
     if (text === this.#published) return;
     try {

@@ -19,6 +19,7 @@ export class OutageCount {
    * @param isOutMissing whether the outage is only that of the output folder
    */
   async update(setup: Setup, running: ReadonlySet<string>, isOutMissing: boolean): Promise<void> {
+    await this.left.dropCompleted();
     const isUnmounted = (): boolean => this.left.unmountedReason(setup.folder) !== undefined;
     const ended = this.left.ended();
     // Read the watch's records again after a job's end, and when a symbolic link leads to another folder.

@@ -47,7 +47,7 @@ export interface JobsWatcher {
 
 export class RunningJobs {
   readonly #running = new Map<string, Promise<unknown>>();
-  readonly #open = new Set<Attempt>();
+  readonly #open = new Map<Attempt, string>();
   #client: BrokerClient | undefined;
   #watch: ReturnType<typeof untilLost> | undefined;
   readonly #stopping = new AbortController();
@@ -71,7 +71,12 @@ export class RunningJobs {
 
   /** The running attempts whose outcome is not recorded yet. */
   get open(): Attempt[] {
-    return [...this.#open];
+    return [...this.#open.keys()];
+  }
+
+  /** The ids of their jobs. */
+  get openIds(): string[] {
+    return [...this.#open.values()];
   }
 
   /** Whether `connect` is waiting for the host. */
@@ -128,7 +133,7 @@ export class RunningJobs {
         note: skips && `it ${skips}`,
         ...confinement,
       });
-      this.#open.add(memo);
+      this.#open.set(memo, job.jobId);
       const followed = this.#follow(client, job, memo, continued !== undefined).finally(() => this.#open.delete(memo));
       this.#occupySlot(name, followed);
     } catch (error) {

@@ -47,6 +47,7 @@ export async function watch(folder: string, words: readonly string[], options: W
   watchParentPipe();
   if (options.attached === true) takeOwnerUmask();
   const left = new LeftFiles(folder, feed, options, await statusDirOf(options));
+  await left.resume();
   const outage = new OutageCount(left);
   const paths = await resolvePaths(folder, { feed, options, reporter }, async (expected, reason, isOutMissing) => {
     await outage.update({ ...expected, feed, options, reporter }, new Set(), isOutMissing);
@@ -88,6 +89,7 @@ class Watcher {
   ) {
     this.#backlog = new Backlog(setup, (delay) => this.#hold(delay));
     left.ended = () => this.#backlog.tally.done + this.#backlog.tally.failed;
+    left.followed = () => this.#jobs.openIds;
     this.#presence = new FolderPresence(setup.options);
     this.#jobs = new RunningJobs(setup, this.#backlog, {
       checkFolders: () => this.#checkFolders(),

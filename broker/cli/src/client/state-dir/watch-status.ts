@@ -35,6 +35,8 @@ export interface StoredWatchStatus {
   readonly mount: string | null;
   /** Those of the watched folder and the output folder that were on a share at that time. */
   readonly shares: readonly string[];
+  /** The ids of the jobs of files that are left. Such a job may complete after the watch has stopped. */
+  readonly jobs?: readonly string[];
   /** Whether the file stays for the next start of this watch. */
   readonly isKept: boolean;
 }
