@@ -120,7 +120,7 @@ test.for([
   move(owner, 'in', 'card');
   await owner.up(host);
   await untilWatch(owner, { left: facts.left, isDiskFault: true });
-  expect(await codes(owner)).toEqual(facts.troubles);
+  await eventually(async () => expect(await codes(owner)).toEqual(facts.troubles));
 });
 
 test.for([
@@ -220,7 +220,7 @@ describe.runIf(requires('linux', 'root', 'mount', 'system-ffmpeg'))('on a disk o
     await leaveLinkedCard(owner, target);
     await owner.up(HOST + WATCH);
     await untilWatch(owner, { left: 3, isDiskFault: true });
-    expect(await codes(owner)).toEqual(['watch_held']);
+    await eventually(async () => expect(await codes(owner)).toEqual(['watch_held']));
   });
 
   const remount = (path: string, option: string) => execFileSync('mount', ['-o', `remount,${option}`, path]);
@@ -238,6 +238,18 @@ describe.runIf(requires('linux', 'root', 'mount', 'system-ffmpeg'))('on a disk o
       await untilWatch(owner, { left: 0, reason: null });
       expect([await codes(owner), owner.runs()]).toEqual([[], ['a', 'b', 'c']]);
       expect(readdirSync(out).filter((name) => name.startsWith('.part'))).toEqual([]);
+    });
+  });
+
+  test('a task that needs no room goes on an hour after a bad file', async ({ owner, time }) => {
+    await withDisk(owner, 'out', '2m', async (out) => {
+      fill(owner);
+      for (const [name, text] of Object.entries({ a: 'bad', b: 'skip', c: 'skip' })) owner.write(`in/${name}`, text);
+      await owner.up(COPY_WATCH);
+      await untilWatch(owner, { left: 2, reason: `the disk of ${out} is full` });
+      await time.pass(3_600_000);
+      await untilWatch(owner, { left: 0, reason: null });
+      expect(owner.runs()).toEqual(['a', 'b', 'c']);
     });
   });
 

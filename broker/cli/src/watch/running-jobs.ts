@@ -22,7 +22,7 @@ import { withoutFigures, withShortIds } from '../terminal/wait-reasons.js';
 import { stateOf } from '../wait/job-end.js';
 import type { Attempt, Backlog } from './backlog.js';
 import { continueSteps, findRetried, hasChangedStep, submitOnce } from './file-job.js';
-import { findWriteFault, hasFilledDisk, isOnOutDisk } from './filled-disk.js';
+import { hasFilledDisk, isOnOutDisk } from './filled-disk.js';
 import { printFirstRunHint } from './first-run-hint.js';
 import type { WatchedFile } from './folder.js';
 import { jobIdOf } from './identity.js';
@@ -39,8 +39,8 @@ export interface JobsWatcher {
   onSubmitted(): void;
   /** A job could not be submitted. If this throws, the watch ends. */
   onRefusal(error: CommandError | BrokerError): void;
-  /** A task has failed while the output folder's disk takes no writes. */
-  onUnwritable(): void;
+  /** A task has failed whose results go to the output folder's disk. */
+  onSuspectDisk(): void;
   onFreeSlot(): void;
   onDeadlock(error: CommandError | undefined): void;
 }
@@ -230,13 +230,13 @@ export class RunningJobs {
   }
 
   /**
-   * Tests the output folder's disk after a task with `{out}` has failed, because its exit code does not tell why. A full
-   * disk alone stops nothing, as the task may free space or write nothing there.
+   * Has the output folder's disk tested after a task with `{out}` has failed, because its exit code does not tell why.
+   * A full disk alone stops nothing, as the task may free space or write nothing there.
    */
   async #checkOutDisk(name: string): Promise<void> {
     const { out, feed } = this.setup;
     if (!feed.overwrites || !this.backlog.hasGivenUp(name) || this.watcher.checkFolders() !== undefined) return;
-    if ((await isOnOutDisk(out, name)) && (await findWriteFault(out)) !== undefined) this.watcher.onUnwritable();
+    if (await isOnOutDisk(out, name)) this.watcher.onSuspectDisk();
   }
 
   /**

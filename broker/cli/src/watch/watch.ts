@@ -62,6 +62,9 @@ export async function watch(folder: string, words: readonly string[], options: W
   return watcher.run().finally(endSignals).finally(unlock);
 }
 
+/** After this long on a full disk, the next file is tried anyway, because the task itself may free the space. */
+const SUSPECT_MS = 3_600_000;
+
 class Watcher {
   readonly #backlog: Backlog;
   readonly #presence: FolderPresence;
@@ -70,8 +73,8 @@ class Watcher {
   /** Why all files wait, until `#heldUntil`. */
   #held: Delay | undefined;
   #isOutMissing = false;
-  /** Set from a task's failure on an output disk that takes no writes, until a test write succeeds. */
-  #wasUnwritable = false;
+  /** Until when a file begins only after a test write to the output folder. A task's failure sets it. */
+  #suspectUntil = 0;
   #isStopped = false;
   /**
    * The error that ends a deadlocked watch, which is detected only under `--once`. A deadlock occurs if the watch runs
@@ -95,8 +98,8 @@ class Watcher {
       checkFolders: () => this.#checkFolders(),
       onSubmitted: () => setup.reporter.forget(HELD),
       onRefusal: (error) => this.#holdAfter(error),
-      onUnwritable: () => {
-        this.#wasUnwritable = true;
+      onSuspectDisk: () => {
+        this.#suspectUntil = performance.now() + SUSPECT_MS;
       },
       onFreeSlot: () => this.#wake(),
       onDeadlock: (error) => {
@@ -153,7 +156,7 @@ class Watcher {
       // Check the mount, because the empty mount point of a removed memory card would look as if all files were done.
       if (needsMount && !mountPoints().includes(folder))
         throw new CommandError(ExitCode.unhealthy, `${folder} is no longer mounted`);
-      if (this.#wasUnwritable && ready.length > 0) await this.#holdIfUnwritable();
+      if (performance.now() < this.#suspectUntil && ready.length > 0) await this.#holdIfUnwritable();
       // Publish before a job can end, so that `wait` knows of the further files however short that job is.
       if (this.#jobs.size === 0 && !wasBusy) this.#publish();
       for (const [at, file] of (this.#isHeld() ? [] : ready).entries()) {
@@ -234,7 +237,7 @@ class Watcher {
   /** Delays all files while the output folder's disk takes no writes. @throws CommandError under `--once` */
   async #holdIfUnwritable(): Promise<void> {
     const reason = await findWriteFault(this.setup.out);
-    if (reason === undefined) this.#wasUnwritable = false;
+    if (reason === undefined) this.#suspectUntil = 0;
     else if (this.setup.options.once === true) throw new CommandError(ExitCode.unhealthy, reason);
     else this.#hold({ reason, isDiskFault: true }, RETRY_MS);
   }

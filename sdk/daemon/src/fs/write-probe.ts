@@ -22,6 +22,7 @@ export async function probeWrite(folder: string): Promise<(typeof WRITE_ERRORS)[
     const code = fullDiskCode(error) ?? (error as NodeJS.ErrnoException).code;
     return WRITE_ERRORS.find((known) => known === code);
   } finally {
-    await rm(path, { force: true });
+    // A failing disk may refuse this too, which must not hide the result.
+    await rm(path, { force: true }).catch(() => undefined);
   }
 }
