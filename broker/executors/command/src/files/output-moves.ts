@@ -64,7 +64,10 @@ export class OutputMoves {
 
   /** Gives new outputs the defaults of their subfolders. It may replace a staged output with a copy. */
   async adaptToSubfolders(moves: readonly Move[]): Promise<void> {
-    const names = moves.filter(({ action }) => action === 'create').map(({ name }) => name);
+    // A user outside the old file's group can get that group only from a setgid folder.
+    const needsGroup = ({ action, existing }: Move): boolean =>
+      action !== 'keep' && existing?.isFile() === true && !canGiveGroup(existing.gid);
+    const names = moves.filter((move) => move.action === 'create' || needsGroup(move)).map(({ name }) => name);
     await applySubfolderDefaults({ ...this.places, umask: this.umask }, names);
   }
 
@@ -106,6 +109,9 @@ export class OutputMoves {
       const failed = await inheritTogether((await Promise.all(some.map(heirOf))).flat());
       for (const { name, existing, ownMode = 0o666 } of some) {
         if (existing === undefined || !failed.includes(to + name)) continue;
+        // A disk such as exFAT gives all its files the same permissions.
+        const now = await lstat(from + name);
+        if (now.uid === existing.uid && now.gid === existing.gid && now.mode === existing.mode) continue;
         const mode = replacingMode(ownMode, existing.mode & 0o777).toString(8);
         const wanted = `owner ${existing.uid}, group ${existing.gid} and mode ${mode}`;
         this.permissionProblems.push(`${this.folder + name} could not get ${wanted}`);
@@ -170,4 +176,8 @@ function kindOf(stats: Stats): ExistingFile['kind'] {
   if (stats.isSymbolicLink()) return 'link';
   if (stats.isDirectory()) return 'folder';
   return stats.isFile() ? 'file' : 'special';
+}
+
+function canGiveGroup(gid: number): boolean {
+  return process.geteuid?.() === 0 || process.getgroups?.().includes(gid) === true;
 }

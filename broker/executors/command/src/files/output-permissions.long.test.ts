@@ -45,7 +45,7 @@ describe.runIf(requires('root', 'bubblewrap', 'program:setfacl', 'perl')).each([
       host.hasPerl = hasPerl;
     });
 
-    test.each(FOLDERS)("a sandbox's new outputs follow a subfolder with %s", async (_, setUp) => {
+    test.each(FOLDERS)("a sandbox's new outputs follow a subfolder with %s", async (name, setUp) => {
       const { desk, hand, job } = await twoFolders(setUp);
       const script = `mkdir -p sub/new/deep; for f in a sub/a sub/new/deep/a; do echo text >$f; done
         : >p; chmod 777 p; cp p sub/program; rm p
@@ -53,6 +53,9 @@ describe.runIf(requires('root', 'bubblewrap', 'program:setfacl', 'perl')).each([
       shell(hand, `umask 022; ${script}`);
       const { result } = await desk.run(sh(`cd "$1"; ${script}`, '{out}'), { args: { out: `${job}/` } });
       expect(result).toEqual({ exitCode: 0, stdout: '', stderr: '' });
+      // A sandbox's file cannot get more rights than it had in the staging folder.
+      if (name.includes('grants more')) shell(hand, 'chmod g-w sub/a sub/program sub/new sub/new/deep sub/new/deep/a');
+      if (name.includes('neither')) shell(hand, 'chmod o= sub/a sub/program sub/new sub/new/deep sub/new/deep/a');
       expect(permissionsIn(job)).toBe(permissionsIn(hand));
       expect([readFileSync(`${job}/sub/a`, 'utf8'), statSync(`${job}/sub/a`).mtimeMs]).toEqual(['text\n', 1_000_000]);
     });
@@ -75,17 +78,21 @@ describe.runIf(requires('root', 'bubblewrap', 'program:setfacl', 'perl')).each([
       }
     });
 
-    test.each([
-      [':', false],
-      ['chgrp 4321 sub; chmod g+s sub', false],
-      ['setfacl -dm o::- sub', true],
-      ['setfacl -dm o::- . sub', !hasPerl],
-    ])('after `%s`, an output is copied: %s', async (setUp, isCopied) => {
-      const { desk, job } = await twoFolders(setUp);
-      const command = sh('cd "$1"; mkdir sub; : >sub/a; stat -c %i sub/a', '{out}');
-      const inode = Number(await desk.print(command, { args: { out: `${job}/` } }));
-      expect([statSync(`${job}/sub/a`).ino !== inode, readdirSync(`${job}/sub`)]).toEqual([isCopied, ['a']]);
+    test('a mode that the program has chosen is not widened', async () => {
+      const { desk, job } = await twoFolders('setfacl -dm g::rx,o::- .');
+      await desk.run(sh('cd "$1"; mkdir sub; : >sub/a; chmod 640 sub/a', '{out}'), { args: { out: `${job}/` } });
+      expect(statSync(`${job}/sub/a`).mode & 0o777).toBe(0o640);
     });
+
+    test.each([':', 'chgrp 4321 sub; chmod g+s sub', 'setfacl -dm o::- sub', 'setfacl -dm o::- . sub'])(
+      'after `%s`, an output is not copied',
+      async (setUp) => {
+        const { desk, job } = await twoFolders(setUp);
+        const command = sh('cd "$1"; mkdir sub; : >sub/a; stat -c %i sub/a', '{out}');
+        const inode = Number(await desk.print(command, { args: { out: `${job}/` } }));
+        expect([statSync(`${job}/sub/a`).ino !== inode, readdirSync(`${job}/sub`)]).toEqual([false, ['a']]);
+      },
+    );
   },
 );
 

@@ -3,17 +3,18 @@
  * staging folder it has inherited those of the output folder, and a rename keeps them.
  *
  * The kernel does the inheriting, so no tool is required. Order of events: create an empty folder in the subfolder →
- * move that workspace into the staging folder, where it keeps its defaults → create the output again inside it → put
- * that in place of the staged output.
+ * move that workspace into the staging folder, where it keeps its defaults → create an empty file inside it → give the
+ * output that file's permissions, or else copy the output into it → put the result in place of the staged output.
  */
 import { randomUUID } from 'node:crypto';
-import { createReadStream, createWriteStream, type Stats } from 'node:fs';
-import { chmod, lchown, lstat, mkdir, readdir, realpath, rename, rmdir, stat, utimes } from 'node:fs/promises';
+import { constants, createReadStream, type Stats } from 'node:fs';
+import { chmod, lchown, lstat, mkdir, open, readdir, realpath, rename, rmdir, stat, utimes } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { defaultAclsOf, ignoresUmask } from '@reelhost/daemon/fs/acl';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { removeTree } from '@reelhost/daemon/fs/folder-tree';
+import { inheritPermissions } from '@reelhost/daemon/fs/inherited-permissions';
 import { flushTree } from '@reelhost/daemon/fs/program-output';
 import { TaskError } from '@reelhost/sdk';
 
@@ -39,9 +40,8 @@ interface Defaults {
   readonly allowed: number;
 }
 
-/** The defaults under which an output was made, and those under which it should have been made. */
+/** The defaults under which an output should have been made. */
 interface Change {
-  readonly staged: Defaults;
   readonly wanted: Defaults;
   readonly isSameAcl: boolean;
   readonly isDownloaded: boolean;
@@ -49,7 +49,7 @@ interface Change {
 
 /**
  * Changes only the staging folder. An output stays untouched if its subfolder has the defaults of the output folder.
- * @param names the new files and folders whose parents exist, each with a leading slash
+ * @param names files and new folders whose parents exist, each with a leading slash
  */
 export async function applySubfolderDefaults(staging: Staging, names: readonly string[]): Promise<void> {
   const { from, to, umask, isDownloaded = false } = staging;
@@ -72,7 +72,7 @@ export async function applySubfolderDefaults(staging: Staging, names: readonly s
     const wanted = await defaultsOf(workspace, acls[at], umask);
     const isSameAcl = isKnownEqual || (staged.hasAcl === false && wanted.hasAcl === false);
     for (const name of outputs) {
-      await createAgain(from + name, `${workspace}/${basename(name)}`, { staged, wanted, isSameAcl, isDownloaded });
+      await createAgain(from + name, `${workspace}/${basename(name)}`, { wanted, isSameAcl, isDownloaded });
       await removeTree(from + name);
     }
     await flushTree(workspace, WHOLE_TREE, () => true);
@@ -101,7 +101,7 @@ async function defaultsOf(folder: string, acl: string | undefined, umask: number
 async function makeWorkspace(subfolder: string, staging: string): Promise<string> {
   const name = `/.reelhost-${randomUUID()}.partial`;
   await mkdir(subfolder + name, 0o700);
-  await rename(subfolder + name, staging + name).catch(async (error: unknown) => {
+  await moveFolder(subfolder + name, staging + name).catch(async (error: unknown) => {
     await rmdir(subfolder + name).catch(() => undefined);
     throw error;
   });
@@ -116,6 +116,18 @@ async function makeWorkspace(subfolder: string, staging: string): Promise<string
   return staging + name;
 }
 
+/** Moving a folder needs the right to write it, which a default ACL may withhold even from its owner. */
+async function moveFolder(from: string, to: string): Promise<void> {
+  const folder = await open(from, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW);
+  try {
+    const { mode } = await folder.stat();
+    if ((mode & 0o200) === 0) await folder.chmod((mode & 0o7777) | 0o200);
+  } finally {
+    await folder.close();
+  }
+  await rename(from, to);
+}
+
 async function createAgain(from: string, to: string, change: Change): Promise<void> {
   const own = await lstat(from);
   const mode = change.isSameAcl ? own.mode & 0o777 : requestedMode(own, change) & change.wanted.allowed;
@@ -127,22 +139,25 @@ async function createAgain(from: string, to: string, change: Change): Promise<vo
   } else {
     if (change.isSameAcl && (await takesGroup(from, own, change.wanted.gid))) return rename(from, to);
     await setMode(from, own.mode | 0o400);
-    await pipeline(createReadStream(from, { highWaterMark: COPY_BYTES }), createWriteStream(to, { flags: 'wx', mode }));
+    const empty = await open(to, 'wx', mode);
+    try {
+      await setMode(to, mode);
+      // A copy needs room and time, fills the holes of a sparse file, and separates hard links.
+      if (await inheritPermissions(from, to)) return await rename(from, to);
+      await pipeline(createReadStream(from, { highWaterMark: COPY_BYTES }), empty.createWriteStream());
+    } finally {
+      await empty.close();
+    }
     // Remove each original at once, so that the disk needs room for only one more file.
     await removeTree(from);
-    await setMode(to, mode);
   }
   await utimes(to, own.atimeMs / 1000, own.mtimeMs / 1000).catch(throwIfDiskError);
 }
 
-/**
- * Returns the mode to create an output with. One with the mode of any new file counts as an ordinary file, so its
- * subfolder decides. A private mode is never widened, because the program may have asked for it.
- */
-function requestedMode(own: Stats, { staged, isDownloaded }: Change): number {
-  const mode = own.mode & 0o777;
-  const ordinary = own.isDirectory() || (mode & 0o100) !== 0 ? 0o777 : 0o666;
-  return isDownloaded || (mode === (ordinary & staged.allowed) && (mode & 0o077) !== 0) ? ordinary : mode;
+/** A download has no mode of its own. Any other mode is never widened, because the program may have asked for it. */
+function requestedMode(own: Stats, { isDownloaded }: Change): number {
+  if (!isDownloaded) return own.mode & 0o777;
+  return own.isDirectory() ? 0o777 : 0o666;
 }
 
 /** Only a member of the group can give it to a file. Anybody else needs a copy. */
