@@ -78,6 +78,15 @@ describe.runIf(requires('root', 'bubblewrap', 'program:setfacl', 'perl')).each([
       }
     });
 
+    test("a hard link in a subfolder does not open the file's other name", async () => {
+      const { desk, job } = await twoFolders('chgrp 4321 sub; chmod g+s sub; setfacl -dm u:4322:r sub');
+      const script = 'cd "$1"; mkdir sub; echo text >top; chmod 640 top; ln top sub/a';
+      await desk.run(sh(script, '{out}'), { args: { out: `${job}/` } });
+      expect(shell(job, 'getfacl -n top')).not.toMatch(/432[12]/);
+      expect(shell(job, 'getfacl -n sub/a')).toMatch(/group: 4321.*user:4322:r/s);
+      expect(shell(job, 'stat -c %a top sub/a; cat sub/a')).toBe('640\n640\ntext\n');
+    });
+
     test('a mode that the program has chosen is not widened', async () => {
       const { desk, job } = await twoFolders('setfacl -dm g::rx,o::- .');
       await desk.run(sh('cd "$1"; mkdir sub; : >sub/a; chmod 640 sub/a', '{out}'), { args: { out: `${job}/` } });

@@ -137,13 +137,17 @@ async function createAgain(from: string, to: string, change: Change): Promise<vo
     for (const name of await readdir(from)) await createAgain(`${from}/${name}`, `${to}/${name}`, change);
     await setMode(to, mode | 0o700);
   } else {
-    if (change.isSameAcl && (await takesGroup(from, own, change.wanted.gid))) return rename(from, to);
+    // Hard links share their permissions, so a change in place would also open the file under its other name.
+    const mayChange = own.nlink === 1;
+    if (mayChange && change.isSameAcl && (await takesGroup(from, own, change.wanted.gid))) return rename(from, to);
     await setMode(from, own.mode | 0o400);
     const empty = await open(to, 'wx', mode);
     try {
       await setMode(to, mode);
-      // A copy needs room and time, fills the holes of a sparse file, and separates hard links.
-      if (await inheritPermissions(from, to)) return await rename(from, to);
+      // A copy needs room and time, and fills the holes of a sparse file.
+      if (mayChange && (await inheritPermissions(from, to))) return await rename(from, to);
+      // A failed attempt may have made the output unreadable again.
+      await setMode(from, own.mode | 0o400);
       await pipeline(createReadStream(from, { highWaterMark: COPY_BYTES }), empty.createWriteStream());
     } finally {
       await empty.close();
