@@ -87,6 +87,12 @@ describe.runIf(requires('root', 'bubblewrap', 'program:setfacl', 'perl')).each([
       expect(shell(job, 'stat -c %a top sub/a; cat sub/a')).toBe('640\n640\ntext\n');
     });
 
+    test('hard links that replace two files each get the permissions of their own', async () => {
+      const { desk, hand, job } = await twoFolders('echo old | tee a b; chmod 640 a; setfacl -m u:4322:r b');
+      await desk.run(sh('cd "$1"; echo text >a; ln a b', '{out}'), { args: { out: `${job}/` } });
+      expect(shell(job, 'getfacl -n a b; cat a b')).toBe(`${shell(hand, 'getfacl -n a b')}text\ntext\n`);
+    });
+
     test('a mode that the program has chosen is not widened', async () => {
       const { desk, job } = await twoFolders('setfacl -dm g::rx,o::- .');
       await desk.run(sh('cd "$1"; mkdir sub; : >sub/a; chmod 640 sub/a', '{out}'), { args: { out: `${job}/` } });
