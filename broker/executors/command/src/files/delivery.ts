@@ -214,7 +214,7 @@ export class Delivery {
     const moving = planned.filter(({ action }) => action !== 'keep');
     const inners = new Set(moving.map(({ name }) => name.slice(0, name.lastIndexOf('/'))));
     for (const inner of inners) await this.#requireReachable(places, inner);
-    await moves.adaptToSubfolders(planned);
+    await moves.prepare(planned);
     if (moving.length > 0 && inputs.overlaps(out))
       await recordOutputs({ task: this.job.task, out }, places.from, places.to);
     const staged = (await readdir(places.from, { recursive: true })).map((name) => `/${name}`);

@@ -4,18 +4,16 @@
  * longer in a folder with many files.
  */
 import type { Stats } from 'node:fs';
-import { chmod, constants, copyFile, lstat, readdir, realpath, rename, utimes } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { chmod, lstat, readdir, realpath } from 'node:fs/promises';
 import { withoutAttributes } from '@reelhost/daemon/fs/acl';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { replaceFile } from '@reelhost/daemon/fs/file-replacement';
 import { type Heir, inheritTogether } from '@reelhost/daemon/fs/inherited-permissions';
 import { haveSameBytes } from '@reelhost/daemon/fs/same-bytes';
-import { temporaryName } from '@reelhost/daemon/fs/whole-file';
-import { flushFile } from '@reelhost/daemon/platform/flush';
 import { TaskError } from '@reelhost/sdk';
 import { decideReplacement, type ExistingFile, type ReplaceRules, replacingMode } from './existing-file.js';
 import type { InputSet } from './input-guard.js';
+import { separateLinks } from './linked-outputs.js';
 import type { ReplacedFiles } from './replaced-files.js';
 import { applySubfolderDefaults } from './subfolder-defaults.js';
 import { deniesWriting } from './write-access.js';
@@ -65,8 +63,13 @@ export class OutputMoves {
     return moves;
   }
 
-  /** Gives new outputs the defaults of their subfolders. It may replace a staged output with a copy. */
-  async adaptToSubfolders(moves: readonly Move[]): Promise<void> {
+  /** Gives new outputs the defaults of their subfolders, and separates links. It may replace an output with a copy. */
+  async prepare(moves: readonly Move[]): Promise<void> {
+    await separateLinks(
+      moves.flatMap(({ name, action, existing }) =>
+        action !== 'keep' && existing?.isFile() ? { path: this.places.from + name, existing } : [],
+      ),
+    );
     // A user outside the old file's group can get that group only from a setgid folder.
     const needsGroup = ({ action, existing }: Move): boolean =>
       action !== 'keep' && existing?.isFile() === true && !canGiveGroup(existing.gid);
@@ -86,7 +89,7 @@ export class OutputMoves {
       if (await this.#tryMove(move)) done.push(move);
       else {
         const again = await this.#planEntry(move.name);
-        await this.adaptToSubfolders(again);
+        await this.prepare(again);
         done.push(...(await this.apply(again)));
       }
     }
@@ -100,13 +103,12 @@ export class OutputMoves {
     const plain = await withoutAttributes([await realpath(from), await realpath(to)], names);
     const heirOf = async ({ name, existing, ownMode = 0o666 }: Move): Promise<Heir[]> => {
       const adapt = (mode: number): number => replacingMode(ownMode, mode);
-      const { uid, gid, mode, nlink } = await lstat(from + name);
+      const { uid, gid, mode } = await lstat(from + name);
       const isAlike = uid === existing?.uid && gid === existing.gid && (mode & 0o7777) === adapt(existing.mode & 0o777);
       if (isAlike && plain.has(name)) return [];
       // Make the output readable for its owner, who must open it.
       if ((ownMode & 0o400) === 0) await chmod(from + name, 0o600).catch(throwIfDiskError);
-      if (nlink > 1) await separateLink(from + name);
-      return [{ file: from + name, replaced: to + name, adapt, hasNoAttributes: nlink === 1 && plain.has(name) }];
+      return [{ file: from + name, replaced: to + name, adapt, hasNoAttributes: plain.has(name) }];
     };
     for (let at = 0; at < moves.length; at += FILES_AT_ONCE) {
       const some = moves.slice(at, at + FILES_AT_ONCE);
@@ -184,14 +186,4 @@ function kindOf(stats: Stats): ExistingFile['kind'] {
 
 function canGiveGroup(gid: number): boolean {
   return process.geteuid?.() === 0 || process.getgroups?.().includes(gid) === true;
-}
-
-/** Replaces a hard link with a copy, because its other names would otherwise get the same permissions. */
-async function separateLink(file: string): Promise<void> {
-  const { atime, mtime } = await lstat(file);
-  const copy = temporaryName(`${dirname(file)}/.reelhost-link`);
-  await copyFile(file, copy, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
-  await utimes(copy, atime, mtime).catch(throwIfDiskError);
-  await flushFile(copy);
-  await rename(copy, file);
 }

@@ -93,6 +93,12 @@ describe.runIf(requires('root', 'bubblewrap', 'program:setfacl', 'perl')).each([
       expect(shell(job, 'getfacl -n a b; cat a b')).toBe(`${shell(hand, 'getfacl -n a b')}text\ntext\n`);
     });
 
+    test('hard links that replace links to one file stay linked', async () => {
+      const { desk, job } = await twoFolders('echo old >a; setfacl -m u:4322:r a; ln a b');
+      await desk.run(sh('cd "$1"; echo text >a; ln a b', '{out}'), { args: { out: `${job}/` } });
+      expect(shell(job, 'stat -c %h b; cat b; getfacl -n b')).toMatch(/^2\ntext\n.*user:4322:r/s);
+    });
+
     test('a mode that the program has chosen is not widened', async () => {
       const { desk, job } = await twoFolders('setfacl -dm g::rx,o::- .');
       await desk.run(sh('cd "$1"; mkdir sub; : >sub/a; chmod 640 sub/a', '{out}'), { args: { out: `${job}/` } });
