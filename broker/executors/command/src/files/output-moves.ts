@@ -65,11 +65,7 @@ export class OutputMoves {
 
   /** Gives new outputs the defaults of their subfolders, and separates links. It may replace an output with a copy. */
   async prepare(moves: readonly Move[]): Promise<void> {
-    await separateLinks(
-      moves.flatMap(({ name, action, existing }) =>
-        action !== 'keep' && existing?.isFile() ? { path: this.places.from + name, existing } : [],
-      ),
-    );
+    await this.#separateLinks(moves.filter(({ action }) => action !== 'keep'));
     // A user outside the old file's group can get that group only from a setgid folder.
     const needsGroup = ({ action, existing }: Move): boolean =>
       action !== 'keep' && existing?.isFile() === true && !canGiveGroup(existing.gid);
@@ -96,16 +92,33 @@ export class OutputMoves {
     return done;
   }
 
+  /** Leaves the hard links alone whose permissions will not change, because a copy needs room. */
+  async #separateLinks(moves: readonly Move[]): Promise<void> {
+    const linked = [];
+    for (const move of moves) {
+      const [path, existing] = [this.places.from + move.name, move.existing];
+      if (!existing?.isFile()) continue;
+      const own = await lstat(path);
+      if (own.nlink > 1) linked.push({ name: move.name, path, existing, isAlike: isAlike(own, move) });
+    }
+    if (linked.length === 0) return;
+    const plain = await this.#withoutAttributes(linked);
+    await separateLinks(linked.filter(({ name, isAlike }) => !isAlike || !plain.has(name)));
+  }
+
+  async #withoutAttributes(outputs: readonly { readonly name: string }[]): Promise<ReadonlySet<string>> {
+    const names = outputs.map(({ name }) => name);
+    return withoutAttributes([await realpath(this.places.from), await realpath(this.places.to)], names);
+  }
+
   async #inheritPermissions(moves: readonly Move[]): Promise<void> {
     if (moves.length === 0) return;
     const { from, to } = this.places;
-    const names = moves.map(({ name }) => name);
-    const plain = await withoutAttributes([await realpath(from), await realpath(to)], names);
-    const heirOf = async ({ name, existing, ownMode = 0o666 }: Move): Promise<Heir[]> => {
+    const plain = await this.#withoutAttributes(moves);
+    const heirOf = async (move: Move): Promise<Heir[]> => {
+      const { name, ownMode = 0o666 } = move;
       const adapt = (mode: number): number => replacingMode(ownMode, mode);
-      const { uid, gid, mode } = await lstat(from + name);
-      const isAlike = uid === existing?.uid && gid === existing.gid && (mode & 0o7777) === adapt(existing.mode & 0o777);
-      if (isAlike && plain.has(name)) return [];
+      if (isAlike(await lstat(from + name), move) && plain.has(name)) return [];
       // Make the output readable for its owner, who must open it.
       if ((ownMode & 0o400) === 0) await chmod(from + name, 0o600).catch(throwIfDiskError);
       return [{ file: from + name, replaced: to + name, adapt, hasNoAttributes: plain.has(name) }];
@@ -186,4 +199,10 @@ function kindOf(stats: Stats): ExistingFile['kind'] {
 
 function canGiveGroup(gid: number): boolean {
   return process.geteuid?.() === 0 || process.getgroups?.().includes(gid) === true;
+}
+
+/** Whether a staged output already has the owner, group and mode that it must get from the file which it replaces. */
+function isAlike({ uid, gid, mode }: Stats, { existing, ownMode = 0o666 }: Move): boolean {
+  if (uid !== existing?.uid || gid !== existing.gid) return false;
+  return (mode & 0o7777) === replacingMode(ownMode, existing.mode & 0o777);
 }

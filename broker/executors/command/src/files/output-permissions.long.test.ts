@@ -99,6 +99,12 @@ describe.runIf(requires('root', 'bubblewrap', 'program:setfacl', 'perl')).each([
       expect(shell(job, 'stat -c %h b; cat b; getfacl -n b')).toMatch(/^2\ntext\n.*user:4322:r/s);
     });
 
+    test('a link to a new output stays one if the file that it replaces has the same permissions', async () => {
+      const { desk, job } = await twoFolders('umask 022; echo old >latest');
+      await desk.run(sh('cd "$1"; umask 022; echo text >a; ln a latest', '{out}'), { args: { out: `${job}/` } });
+      expect(shell(job, 'stat -c %h latest; cat latest')).toBe('2\ntext\n');
+    });
+
     test('a mode that the program has chosen is not widened', async () => {
       const { desk, job } = await twoFolders('setfacl -dm g::rx,o::- .');
       await desk.run(sh('cd "$1"; mkdir sub; : >sub/a; chmod 640 sub/a', '{out}'), { args: { out: `${job}/` } });
