@@ -1,7 +1,7 @@
 /**
  * Moves finished outputs from the staging folder into the output folder, as `decideReplacement` decides. Call `plan`,
- * which changes nothing, then `adaptToSubfolders`, and then `apply`. The output folder is never listed, so moves take no
- * longer in a folder with many files.
+ * which changes nothing, then `prepare`, and then `apply`. The output folder is never listed, so moves take no longer
+ * in a folder with many files.
  */
 import type { Stats } from 'node:fs';
 import { chmod, lstat, readdir, realpath } from 'node:fs/promises';
@@ -14,6 +14,7 @@ import { TaskError } from '@reelhost/sdk';
 import { decideReplacement, type ExistingFile, type ReplaceRules, replacingMode } from './existing-file.js';
 import type { InputSet } from './input-guard.js';
 import { separateLinks } from './linked-outputs.js';
+import { isMoreOpen, replaceWithPrivateCopy } from './private-copy.js';
 import type { ReplacedFiles } from './replaced-files.js';
 import { applySubfolderDefaults } from './subfolder-defaults.js';
 import { deniesWriting } from './write-access.js';
@@ -63,7 +64,7 @@ export class OutputMoves {
     return moves;
   }
 
-  /** Gives new outputs the defaults of their subfolders, and separates links. It may replace an output with a copy. */
+  /** Gives the staged outputs their final permissions. It may replace an output with a copy. */
   async prepare(moves: readonly Move[]): Promise<void> {
     await this.#separateLinks(moves.filter(({ action }) => action !== 'keep'));
     // A user outside the old file's group can get that group only from a setgid folder.
@@ -71,6 +72,8 @@ export class OutputMoves {
       action !== 'keep' && existing?.isFile() === true && !canGiveGroup(existing.gid);
     const names = moves.filter((move) => move.action === 'create' || needsGroup(move)).map(({ name }) => name);
     await applySubfolderDefaults({ ...this.places, umask: this.umask }, names);
+    // Copy the permissions before `apply`, because a backup may rename the existing file.
+    await this.#inheritPermissions(moves.filter(({ action, existing }) => existing && action !== 'keep'));
   }
 
   /**
@@ -78,8 +81,6 @@ export class OutputMoves {
    * @returns the moves that were made
    */
   async apply(moves: readonly Move[]): Promise<Move[]> {
-    // Copy the permissions first, because a backup may rename the existing file.
-    await this.#inheritPermissions(moves.filter(({ action, existing }) => existing && action !== 'keep'));
     const done: Move[] = [];
     for (const move of await this.#withBackups(moves)) {
       if (await this.#tryMove(move)) done.push(move);
@@ -131,6 +132,7 @@ export class OutputMoves {
         // A disk such as exFAT gives all its files the same permissions.
         const now = await lstat(from + name);
         if (now.uid === existing.uid && now.gid === existing.gid && now.mode === existing.mode) continue;
+        if (await isMoreOpen(from + name, now, existing)) await replaceWithPrivateCopy(from + name, now.mode);
         const mode = replacingMode(ownMode, existing.mode & 0o777).toString(8);
         const wanted = `owner ${existing.uid}, group ${existing.gid} and mode ${mode}`;
         this.permissionProblems.push(`${this.folder + name} could not get ${wanted}`);

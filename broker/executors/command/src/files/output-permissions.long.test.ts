@@ -130,6 +130,8 @@ test.runIf(requires('bubblewrap', 'root', 'fuse-disks'))(
     const desk = await makeDesk();
     desk.write('behind/closed', 'old', 0o640);
     desk.write('behind/open', 'old', 0o644);
+    desk.write('behind/team', 'old', 0o640);
+    shell(desk.home, 'chgrp 4321 behind/team');
     const warningsFor = async (name: string) =>
       (await desk.run(sh('echo old | tr -d "\\n" >"$1"', '{out}'), { args: { out: desk.path(`drive/${name}`) } }))
         .result.warnings;
@@ -139,6 +141,9 @@ test.runIf(requires('bubblewrap', 'root', 'fuse-disks'))(
         `${desk.path('drive/closed')} could not get owner 0, group 0 and mode 640`,
       ]);
       expect(await warningsFor('open')).toBeUndefined();
+      await desk.run(sh('umask 027; echo new >"$1"', '{out}'), { args: { out: desk.path('drive/team') } });
+      expect(shell(desk.home, 'stat -c %a behind/team; cat behind/team')).toBe('600\nnew\n');
+      expect(shell(desk.home, 'cd behind; stat -c %a closed open; cat closed')).toBe('600\n644\nold');
     } finally {
       shell(desk.home, 'umount -l drive');
     }
