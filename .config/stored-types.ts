@@ -3,18 +3,19 @@
  * compares their fields with stored-fields.txt. Each label says where the data is stored, so a type or a file may be
  * renamed freely.
  */
-import type { BenchmarkArgs } from '@reelhost/daemon/contracts/benchmark';
-import type { OrderedCommand, OrderedEnvironment } from '@reelhost/daemon/contracts/command-order';
+
+import type { OrderedCommand, OrderedEnvironment } from '@reelhost/daemon/commands/command-order';
+import type { FinishedFile, LocalRunOrder } from '@reelhost/daemon/encodes/local-run';
 import type {
   BridgeCancelFile,
   BridgeControlFile,
   BridgeStatusFile,
   BrokerAddressFile,
   GuestStatusFile,
-} from '@reelhost/daemon/contracts/host-files';
-import type { FinishedFile, LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
-import type { KeepOrder, KeepReport } from '@reelhost/daemon/contracts/watched-job';
+} from '@reelhost/daemon/host/host-files';
 import type { StoredPeak } from '@reelhost/daemon/output/peak-memory';
+import type { BenchmarkArgs } from '@reelhost/daemon/tasks/benchmark';
+import type { KeepOrder, KeepReport } from '@reelhost/daemon/tasks/watched-job';
 import type { HostPolicy } from '@reelhost/protocol';
 import type { Lane } from '../bridge/gateway/src/core/routing.js';
 import type { JobNames } from '../bridge/src/core/work.js';
@@ -40,9 +41,9 @@ import type { JobRow, StoredSchedule, StoredTerms } from '../broker/src/journal/
 import type { Marker } from '../broker/src/journal/use-mark.js';
 import type { Option } from '../sdk/chunked/src/command.js';
 import type { Line as ChunkRecord } from '../sdk/chunked/src/pipeline/work-folder.js';
-import type { Note as ChunkNote } from '../sdk/daemon/src/contracts/chunk-notes.js';
-import type { NamedPauseFile } from '../sdk/daemon/src/contracts/named-pauses.js';
-import type { WorkFolder } from '../sdk/daemon/src/contracts/work-folders.js';
+import type { Note as ChunkNote } from '../sdk/daemon/src/encodes/chunk-notes.js';
+import type { WorkFolder } from '../sdk/daemon/src/encodes/work-folders.js';
+import type { NamedPauseFile } from '../sdk/daemon/src/pauses/named-pauses.js';
 import type { EncodeRequest, EncodeResult } from '../sdk/engine/src/encode/request.js';
 import type { Note as StoredOutputsNote } from '../sdk/engine/src/encode/stored-outputs.js';
 import type { StoredOpenJobs } from '../sdk/engine/src/gateway/open-jobs.js';

@@ -4,8 +4,8 @@
  * the gateway, and may do so before the broker is connected.
  */
 import { join } from 'node:path';
-import { isPausedNow, type WorkGate, watchGate } from '@reelhost/daemon/contracts/work-gate';
 import { eventLog } from '@reelhost/daemon/log/bounded-log';
+import { isPausedNow, type WorkGate, watchGate } from '@reelhost/daemon/pauses/work-gate';
 import { ownVersion } from '@reelhost/daemon/process/own-version';
 import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
 import type { StatusView, UpstreamInput } from './core/upstream.js';

@@ -1,6 +1,6 @@
 /** Declares how a remote protocol plugs into the bridge. Each folder in ./upstreams exports one definition. */
-import type { CheckResult } from '@reelhost/daemon/contracts/host-check';
-import type { BridgeStatusFile, HOST_FILES } from '@reelhost/daemon/contracts/host-files';
+import type { CheckResult } from '@reelhost/daemon/host/host-check';
+import type { BridgeStatusFile, HOST_FILES } from '@reelhost/daemon/host/host-files';
 import type { Command } from 'commander';
 import type { Upstream } from './core/upstream.js';
 import type { DialOptions, Endpoint } from './link/socket-link.js';

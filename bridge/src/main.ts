@@ -6,9 +6,9 @@
  * cannot be written), 78 configuration.
  */
 import { join } from 'node:path';
-import type { CheckResult } from '@reelhost/daemon/contracts/host-check';
 import { LifeLock, LockedError } from '@reelhost/daemon/fs/life-lock';
 import { checkStateFolder, takeStateFolder } from '@reelhost/daemon/fs/private-folder';
+import type { CheckResult } from '@reelhost/daemon/host/host-check';
 import { eventLog } from '@reelhost/daemon/log/bounded-log';
 import { exitOnCrash } from '@reelhost/daemon/log/daemon-log';
 import { ExitCode } from '@reelhost/daemon/process/exit-codes';

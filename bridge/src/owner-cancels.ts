@@ -4,7 +4,7 @@
  */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
-import { type BridgeCancelFile, HOST_FILES, readHostFile } from '@reelhost/daemon/contracts/host-files';
+import { type BridgeCancelFile, HOST_FILES, readHostFile } from '@reelhost/daemon/host/host-files';
 import type { UpstreamInput } from './core/upstream.js';
 
 /**

@@ -1,6 +1,6 @@
 /** Collects the details of a pause that the gateway's operator may see. */
-import { type BridgeControlFile, readHostFile } from '@reelhost/daemon/contracts/host-files';
-import type { WorkGate } from '@reelhost/daemon/contracts/work-gate';
+import { type BridgeControlFile, readHostFile } from '@reelhost/daemon/host/host-files';
+import type { WorkGate } from '@reelhost/daemon/pauses/work-gate';
 import type { PauseDetails } from './core/upstream.js';
 
 /** Returns undefined unless the host is paused. `now` and the times in the result are on the core's clock. */

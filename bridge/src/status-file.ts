@@ -3,12 +3,7 @@
  * jobs leaves an unchanged file alone, so that the disk can sleep, and confirms it on a socket instead.
  */
 import { join } from 'node:path';
-import {
-  type BridgeStatusFile,
-  HOST_FILES,
-  statusSocketOf,
-  writeHostFile,
-} from '@reelhost/daemon/contracts/host-files';
+import { type BridgeStatusFile, HOST_FILES, statusSocketOf, writeHostFile } from '@reelhost/daemon/host/host-files';
 import type { StatusView } from './core/upstream.js';
 import { fingerprintOf, openStatusSocket } from './status-socket.js';
 

@@ -2,7 +2,7 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { RawPeer } from '@reelhost/conformance';
-import { writeHostFile } from '@reelhost/daemon/contracts/host-files';
+import { writeHostFile } from '@reelhost/daemon/host/host-files';
 import { BrokerHome } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 

@@ -5,9 +5,9 @@
 import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import { PAIR_PATH } from '@reelhost/daemon/contracts/pairing';
-import { RetentionClock } from '@reelhost/daemon/contracts/retention-clock';
-import { SENDER_PAIR_PATH } from '@reelhost/daemon/contracts/senders';
+import { PAIR_PATH } from '@reelhost/daemon/gateway/pairing';
+import { SENDER_PAIR_PATH } from '@reelhost/daemon/gateway/senders';
+import { RetentionClock } from '@reelhost/daemon/host/retention-clock';
 import { CLOSE_CODES } from '@reelhost/reelbolt-protocol';
 import type { WebSocket } from 'ws';
 import { privateAuthorityIn } from './auth/authority.js';

@@ -2,7 +2,7 @@
  * Declares the interface of a remote protocol. An upstream is a state machine in a folder of ../upstreams. It turns
  * inputs into rows to commit and effects to carry out, and owns no socket, timer or file.
  */
-import type { BridgeJob, BridgeView } from '@reelhost/daemon/contracts/host-files';
+import type { BridgeJob, BridgeView } from '@reelhost/daemon/host/host-files';
 import type { LinkEffect, LinkEvent } from './link.js';
 import type { ModelEffect, ModelEvent } from './model-server.js';
 import type { WorkEffect, WorkEvent } from './work.js';

@@ -1,5 +1,5 @@
 /** Checks for `reelhost doctor` that WebSocket upgrades reach the server. */
-import { type CheckResult, fail } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, fail } from '@reelhost/daemon/host/host-check';
 import { type DialOptions, SocketLink, UPGRADE_FIX } from './socket-link.js';
 
 const ANSWER_WITHIN_MS = 8_000;

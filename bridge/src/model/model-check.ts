@@ -1,5 +1,5 @@
 /** Checks the model server for `reelhost doctor`, without running a model. */
-import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/host/host-check';
 import { programProblem } from '@reelhost/daemon/platform/programs';
 import { listModels } from './model-list.js';
 import { KeyError, reasonOf, refuseKey, requestModel } from './model-request.js';

@@ -2,7 +2,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { BENCHMARK_TASK } from '@reelhost/daemon/contracts/benchmark';
+import { BENCHMARK_TASK } from '@reelhost/daemon/tasks/benchmark';
 import { afterAll, describe, expect, test } from 'vitest';
 import { ConfigError } from '../config-error.js';
 import { readOptions } from '../options.js';

@@ -9,7 +9,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import timers from 'node:timers/promises';
-import { HOST_FILES } from '@reelhost/daemon/contracts/host-files';
+import { HOST_FILES } from '@reelhost/daemon/host/host-files';
 import type { HostPolicy } from '@reelhost/protocol';
 import { BrokerClient } from '@reelhost/sdk';
 import { vi } from 'vitest';

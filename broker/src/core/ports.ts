@@ -3,7 +3,7 @@
  * directories, sockets, the files that `takeClaim` consumes, and stored orders.
  */
 
-import type { PauseTarget } from '@reelhost/daemon/contracts/pause-target';
+import type { PauseTarget } from '@reelhost/daemon/pauses/pause-target';
 import type { HostPolicy, Inspect } from '@reelhost/protocol';
 import type { HostProcess } from './model/identity.js';
 import type { Job, JsonText } from './model/job.js';

@@ -1,4 +1,4 @@
-import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/contracts/executor-fault';
+import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/host/executor-fault';
 import { readPolicy } from '@reelhost/protocol';
 import { SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
 import { describe, expect, it } from 'vitest';

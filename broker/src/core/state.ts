@@ -3,7 +3,7 @@
  * timers. This file makes no decisions.
  */
 
-import type { PauseTarget } from '@reelhost/daemon/contracts/pause-target';
+import type { PauseTarget } from '@reelhost/daemon/pauses/pause-target';
 import { type ErrorCode, encodeError, quote, type Request } from '@reelhost/protocol';
 import { type Effect, noRecords } from './effects.js';
 import type { Execution } from './model/execution.js';

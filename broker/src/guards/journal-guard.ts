@@ -6,7 +6,7 @@
  */
 import { statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { RetentionClock } from '@reelhost/daemon/contracts/retention-clock';
+import { RetentionClock } from '@reelhost/daemon/host/retention-clock';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { Refusal } from '@reelhost/daemon/process/refusal';
 import type { Maintenance } from '../journal/maintenance.js';

@@ -4,9 +4,9 @@
  */
 import { readdirSync, renameSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { hasOrdersFolder, ordersFolder } from '@reelhost/daemon/contracts/command-order';
-import { listJobFiles } from '@reelhost/daemon/contracts/local-run';
-import { readClaims } from '@reelhost/daemon/contracts/order-claims';
+import { hasOrdersFolder, ordersFolder } from '@reelhost/daemon/commands/command-order';
+import { readClaims } from '@reelhost/daemon/commands/order-claims';
+import { listJobFiles } from '@reelhost/daemon/encodes/local-run';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 import { flushFolderSync } from '@reelhost/daemon/platform/flush';
 

@@ -8,10 +8,10 @@
  */
 import { existsSync, type FSWatcher, watch } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { socketBeside } from '@reelhost/daemon/contracts/login-socket';
 import { markSocketBorrowed } from '@reelhost/daemon/fs/borrowed-socket';
 import type { LifeLock } from '@reelhost/daemon/fs/life-lock';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { socketBeside } from '@reelhost/daemon/host/login-socket';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import type { HostPolicy } from '@reelhost/protocol';
 import type { MaintenanceTask } from '../guards/housekeeping.js';

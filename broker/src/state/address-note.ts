@@ -6,7 +6,7 @@
  */
 import { renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type BrokerAddressFile, HOST_FILES } from '@reelhost/daemon/contracts/host-files';
+import { type BrokerAddressFile, HOST_FILES } from '@reelhost/daemon/host/host-files';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { flushFolder } from '@reelhost/daemon/platform/flush';
 import { processMark } from '@reelhost/daemon/platform/processes';

@@ -1,9 +1,9 @@
 /** An order holds secrets, and lets its command run. So it stays exactly as long as it is needed. */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { orderFile, ordersFolder } from '@reelhost/daemon/contracts/command-order';
-import { listJobFiles, writeLocalOrder } from '@reelhost/daemon/contracts/local-run';
-import { claimJob, openClaims, readClaims } from '@reelhost/daemon/contracts/order-claims';
+import { orderFile, ordersFolder } from '@reelhost/daemon/commands/command-order';
+import { claimJob, openClaims, readClaims } from '@reelhost/daemon/commands/order-claims';
+import { listJobFiles, writeLocalOrder } from '@reelhost/daemon/encodes/local-run';
 import { createLog } from '@reelhost/daemon/log/daemon-log';
 import { Scope } from '@reelhost/fixtures/harness';
 import { LOCAL_RUN_TASK, ORDER_MARK, scheduleOrderArgs } from '@reelhost/protocol/internal';

@@ -15,9 +15,9 @@ import {
   type OrderFile,
   orderFile,
   ordersFolder,
-} from '@reelhost/daemon/contracts/command-order';
-import { listParts, removeLocalOrder } from '@reelhost/daemon/contracts/local-run';
-import { readClaims } from '@reelhost/daemon/contracts/order-claims';
+} from '@reelhost/daemon/commands/command-order';
+import { readClaims } from '@reelhost/daemon/commands/order-claims';
+import { listParts, removeLocalOrder } from '@reelhost/daemon/encodes/local-run';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { flushFolderSync } from '@reelhost/daemon/platform/flush';
 import { hasCommandOrder, LOCAL_RUN_TASK, SCHEDULE_ORDER_PREFIX, scheduleOrderId } from '@reelhost/protocol/internal';

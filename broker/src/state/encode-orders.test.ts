@@ -1,8 +1,8 @@
 /** An encode's files stay exactly as long as its job, however old they are. */
 import { mkdirSync, readdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { jobFile, listJobFiles, writeLocalOrder } from '@reelhost/daemon/contracts/local-run';
-import { awaitedMarker } from '@reelhost/daemon/contracts/output-marks';
+import { jobFile, listJobFiles, writeLocalOrder } from '@reelhost/daemon/encodes/local-run';
+import { awaitedMarker } from '@reelhost/daemon/encodes/output-marks';
 import { Scope } from '@reelhost/fixtures/harness';
 import { LOCAL_RUN_TASK } from '@reelhost/protocol/internal';
 import { afterEach, expect, test } from 'vitest';

@@ -3,8 +3,8 @@
  * succeeded. The fingerprints of a watched encode's outputs outlast `remove`, and go with the job's tombstone.
  */
 import { lstatSync, rmSync } from 'node:fs';
-import { jobFile, listJobFiles, removeLocalOrder } from '@reelhost/daemon/contracts/local-run';
-import { removeOutputMarks } from '@reelhost/daemon/contracts/output-marks';
+import { jobFile, listJobFiles, removeLocalOrder } from '@reelhost/daemon/encodes/local-run';
+import { removeOutputMarks } from '@reelhost/daemon/encodes/output-marks';
 import { LOCAL_RUN_TASK } from '@reelhost/protocol/internal';
 import type { StoredState } from '../core/index.js';
 import type { Journal } from '../journal/journal.js';

@@ -1,5 +1,5 @@
 import { existsSync, writeFileSync } from 'node:fs';
-import { jobFile, openOrders } from '@reelhost/daemon/contracts/local-run';
+import { jobFile, openOrders } from '@reelhost/daemon/encodes/local-run';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { readOutput } from '@reelhost/daemon/output/reader';
 import { OutputWriter } from '@reelhost/daemon/output/writer';

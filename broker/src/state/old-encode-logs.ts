@@ -3,7 +3,7 @@
  * into the job's output. A migration that was interrupted continues, because the writer skips the bytes that it has.
  */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
-import { jobFile, listJobFiles } from '@reelhost/daemon/contracts/local-run';
+import { jobFile, listJobFiles } from '@reelhost/daemon/encodes/local-run';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 import { jobFolder, outputDirOf, piecesIn } from '@reelhost/daemon/output/pieces';
 import { OutputWriter } from '@reelhost/daemon/output/writer';

@@ -1,6 +1,6 @@
 import { existsSync, linkSync, lstatSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { newPinPath, pinLinkText } from '@reelhost/daemon/contracts/pins';
+import { newPinPath, pinLinkText } from '@reelhost/daemon/cache/pins';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, it } from 'vitest';
 import { SessionDirectories } from './session-directories.js';

@@ -6,11 +6,11 @@
 import { chmodSync, constants, existsSync, readdirSync, realpathSync, renameSync } from 'node:fs';
 import { copyFile, rename, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { listPins } from '@reelhost/daemon/contracts/pins';
-import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
-import { PIN_FOLDER_SUFFIX, pinFolderOf } from '@reelhost/daemon/contracts/state-dir';
+import { listPins } from '@reelhost/daemon/cache/pins';
+import { SourceCacheFolder } from '@reelhost/daemon/cache/source-cache';
 import { removeTree } from '@reelhost/daemon/fs/folder-tree';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { PIN_FOLDER_SUFFIX, pinFolderOf } from '@reelhost/daemon/host/state-dir';
 import { diskSpace } from '@reelhost/daemon/platform/disk-space';
 import { flushFile, flushFolder } from '@reelhost/daemon/platform/flush';
 

@@ -2,8 +2,8 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { RawPeer } from '@reelhost/conformance';
-import { orderFile, ordersFolder } from '@reelhost/daemon/contracts/command-order';
-import { claimJob, openClaims } from '@reelhost/daemon/contracts/order-claims';
+import { orderFile, ordersFolder } from '@reelhost/daemon/commands/command-order';
+import { claimJob, openClaims } from '@reelhost/daemon/commands/order-claims';
 import { BrokerHome, until } from '@reelhost/fixtures/harness';
 import { scheduleOrderArgs } from '@reelhost/protocol/internal';
 import SQLite from 'better-sqlite3';

@@ -3,7 +3,7 @@ import { randomBytes, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { connect, createServer } from 'node:tls';
-import { authorityFingerprint, readInvitation } from '@reelhost/daemon/contracts/pairing';
+import { authorityFingerprint, readInvitation } from '@reelhost/daemon/gateway/pairing';
 import { expect, test } from 'vitest';
 import { authorityKey, createAuthority, privateAuthorityIn } from './authority.js';
 

@@ -16,7 +16,7 @@ import {
 import { isIP } from 'node:net';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
-import { authorityFingerprint } from '@reelhost/daemon/contracts/pairing';
+import { authorityFingerprint } from '@reelhost/daemon/gateway/pairing';
 import { DAY_MS } from '../core/limits.js';
 
 /** A certificate and its private key as PEM texts. */

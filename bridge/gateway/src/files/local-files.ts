@@ -6,8 +6,8 @@
  */
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { RetentionClock } from '@reelhost/daemon/contracts/retention-clock';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { RetentionClock } from '@reelhost/daemon/host/retention-clock';
 import { flushFolderSync } from '@reelhost/daemon/platform/flush';
 import { openFileIndex } from './file-index.js';
 import { checkKey, FileError, type FileStore, ONLY_ORG, URL_LIFE_SEC, type Usage } from './file-store.js';

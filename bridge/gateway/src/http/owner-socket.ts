@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import { connect } from 'node:net';
-import { gatewaySocketOf, gatewaySocketsIn } from '@reelhost/daemon/contracts/gateway-sockets';
+import { gatewaySocketOf, gatewaySocketsIn } from '@reelhost/daemon/gateway/gateway-sockets';
 
 /** Listens on the owner's socket, and removes the sockets of killed gateways. @throws Error if the path is too long */
 export async function listenForOwner(stateDir: string, answer: RequestListener): Promise<Server> {

@@ -8,7 +8,7 @@
  * lease, so that the disk can sleep. The reaper still runs, but its statements write nothing unless a row is due.
  */
 import { setTimeout } from 'node:timers/promises';
-import type { RetentionClock } from '@reelhost/daemon/contracts/retention-clock';
+import type { RetentionClock } from '@reelhost/daemon/host/retention-clock';
 import { CLOSE_CODES } from '@reelhost/reelbolt-protocol';
 import type { PoolCredentials } from '../auth/pool-credentials.js';
 import type { Context } from '../context.js';

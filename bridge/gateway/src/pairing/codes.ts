@@ -1,6 +1,6 @@
 /** Generates and hashes invitation codes, and derives the ids of devices. */
 import { createHash, randomBytes } from 'node:crypto';
-import { CODE_LENGTH, lettersOf, readInvitation } from '@reelhost/daemon/contracts/pairing';
+import { CODE_LENGTH, lettersOf, readInvitation } from '@reelhost/daemon/gateway/pairing';
 import { HttpError } from '../http/http-answer.js';
 
 export function newCode(): string {

@@ -3,8 +3,8 @@
  * limit, the fields, the host name, the clock and the signature before it queries the database.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { PAIR_PATH, type PairAnswer, pairingText } from '@reelhost/daemon/contracts/pairing';
-import { SENDER_PAIR_PATH } from '@reelhost/daemon/contracts/senders';
+import { PAIR_PATH, type PairAnswer, pairingText } from '@reelhost/daemon/gateway/pairing';
+import { SENDER_PAIR_PATH } from '@reelhost/daemon/gateway/senders';
 import { shellWord } from '@reelhost/protocol/internal';
 import { gatewayHostOf, HELLO_SKEW_SEC } from '@reelhost/reelbolt-protocol';
 import { isSigned, publicKeyOf } from '../auth/credentials.js';

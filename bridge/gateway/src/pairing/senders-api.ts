@@ -2,7 +2,7 @@
  * Serves the routes for senders: the operator invites, lists and revokes them, and they join through the public route.
  */
 import { randomBytes } from 'node:crypto';
-import { lettersOf } from '@reelhost/daemon/contracts/pairing';
+import { lettersOf } from '@reelhost/daemon/gateway/pairing';
 import type { Context } from '../context.js';
 import { time } from '../fleet/views.js';
 import { bad } from '../http/body-fields.js';

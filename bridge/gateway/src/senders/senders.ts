@@ -3,7 +3,7 @@
  * requests need no query, and polls the revocations once a second. If the database cannot be read, the cache expires,
  * and then no sender's token is accepted.
  */
-import { hashOfToken, SENDER_ID, senderIdOf } from '@reelhost/daemon/contracts/senders';
+import { hashOfToken, SENDER_ID, senderIdOf } from '@reelhost/daemon/gateway/senders';
 import { isSameSecret } from '../auth/same-secret.js';
 import type { Context } from '../context.js';
 import { HttpError } from '../http/http-answer.js';

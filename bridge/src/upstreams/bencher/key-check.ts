@@ -1,5 +1,5 @@
 /** Checks for `reelhost doctor` that the Bencher server accepts the runner's key. */
-import { type CheckResult, fail, pass } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, fail, pass } from '@reelhost/daemon/host/host-check';
 import { type DialOptions, SocketLink } from '../../link/socket-link.js';
 import { REFUSAL, REFUSAL_FIX } from './core/index.js';
 

@@ -1,5 +1,5 @@
 /** Compares the host's clock with the gateway's for `reelhost doctor`. */
-import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host/host-check';
 
 /** The gateway refuses a hello when the clocks differ by more than 120 s. */
 const SKEW_REFUSED_SEC = 120;

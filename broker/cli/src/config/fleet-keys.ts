@@ -7,8 +7,8 @@ import {
   jobPlaceholdersOf,
   parseArgument,
   placeholdersOf,
-} from '@reelhost/daemon/contracts/command-task';
-import { DEFAULT_INPUT_LIMITS, HIGHEST_INPUT_LIMITS, type InputLimits } from '@reelhost/daemon/contracts/offers';
+} from '@reelhost/daemon/tasks/command-task';
+import { DEFAULT_INPUT_LIMITS, HIGHEST_INPUT_LIMITS, type InputLimits } from '@reelhost/daemon/tasks/offers';
 import { z } from 'zod';
 import { type OfferedArg, offeredArgsOf } from './offer-args.js';
 

@@ -3,10 +3,10 @@
  * its own flags and prints its own help. Modules are imported on use, so other commands start faster.
  */
 import { dirname, join } from 'node:path';
-import { type CheckResult, skip } from '@reelhost/daemon/contracts/host-check';
-import { ORPHANED_STOP_MS, SHARED_FLAG } from '@reelhost/daemon/contracts/task-process';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { type CheckResult, skip } from '@reelhost/daemon/host/host-check';
 import { lacksNativeModule, NativeModuleError } from '@reelhost/daemon/process/native-module';
+import { ORPHANED_STOP_MS, SHARED_FLAG } from '@reelhost/daemon/tasks/task-process';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { parentGone, watchParentPipe } from './parent-pipe.js';
 

@@ -2,8 +2,9 @@
  * Parses the key `offer_args`, which says what a sender may pass for each argument of an offered task: a value from a
  * list, a number in a range, or text. See docs/reference/fleet-tasks.md, Values.
  */
-import type { OfferedArgs, OfferedRange, OfferedText, OfferedValue } from '@reelhost/daemon/contracts/offers';
+
 import { nearest } from '@reelhost/daemon/nearest';
+import type { OfferedArgs, OfferedRange, OfferedText, OfferedValue } from '@reelhost/daemon/tasks/offers';
 import { parse } from 'smol-toml';
 import { z } from 'zod';
 

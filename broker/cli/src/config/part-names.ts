@@ -2,7 +2,7 @@
  * Resolves the component names that users give to `restart` and `logs`. A short name, such as `stt`, is derived from
  * the full name, such as `executor stt 2`, because the log records only full names.
  */
-import { COMMAND_TASKS } from '@reelhost/daemon/contracts/command-order';
+import { COMMAND_TASKS } from '@reelhost/daemon/commands/command-order';
 import { nearest } from '@reelhost/daemon/nearest';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { COMMAND_PARTS, OFFER_PARTS } from './part.js';

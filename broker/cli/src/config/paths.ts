@@ -6,8 +6,8 @@
 import { existsSync, lstatSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
-import { type BrokerAddressFile, readHostFile } from '@reelhost/daemon/contracts/host-files';
 import { isSocketBorrowed } from '@reelhost/daemon/fs/borrowed-socket';
+import { type BrokerAddressFile, readHostFile } from '@reelhost/daemon/host/host-files';
 import { processMark } from '@reelhost/daemon/platform/processes';
 import { resolveSocketPath } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';

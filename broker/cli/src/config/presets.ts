@@ -5,7 +5,7 @@
 
 import { existsSync, statSync } from 'node:fs';
 import { basename, dirname, extname, join } from 'node:path';
-import type { PresetOrder } from '@reelhost/daemon/contracts/local-run';
+import type { PresetOrder } from '@reelhost/daemon/encodes/local-run';
 import { nearest } from '@reelhost/daemon/nearest';
 import { fileArgument, MediaError, PRESETS as TARGETS, type Preset as Target } from '@reelhost/media';
 import { checkExtension, fitStem } from '@reelhost/media/internal';

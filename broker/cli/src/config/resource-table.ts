@@ -1,7 +1,8 @@
 /** Defines `[resources]`, and validates what other tables say about resources. */
-import { jobPlaceholdersOf } from '@reelhost/daemon/contracts/command-task';
-import { readJobPlaceholder } from '@reelhost/daemon/contracts/job-placeholders';
+
 import { nearest } from '@reelhost/daemon/nearest';
+import { jobPlaceholdersOf } from '@reelhost/daemon/tasks/command-task';
+import { readJobPlaceholder } from '@reelhost/daemon/tasks/job-placeholders';
 import { type HostPolicy, MAX_RESOURCE_COUNT, RESOURCE_NAME, type ResourceCounts, usesFault } from '@reelhost/protocol';
 import { capacityOf, unitsFault } from '@reelhost/protocol/internal';
 import { z } from 'zod';

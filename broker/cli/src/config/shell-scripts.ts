@@ -1,6 +1,6 @@
 /** Finds the tasks whose command puts a file's name into the script of `sh -c`, where the shell reads it as code. */
 import { basename } from 'node:path';
-import { parseArgument } from '@reelhost/daemon/contracts/command-task';
+import { parseArgument } from '@reelhost/daemon/tasks/command-task';
 import type { TaskConfig } from './work-tables.js';
 
 export const SHELL = /^(?:a|ba|da|k|mk|z)?sh$/;

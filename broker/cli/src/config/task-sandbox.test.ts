@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/contracts/task-sandbox';
+import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/tasks/task-sandbox';
 import { afterAll, expect, test } from 'vitest';
 import { planExecutors } from '../up/plan/executor-plan.js';
 import { checkConfig } from './config.js';

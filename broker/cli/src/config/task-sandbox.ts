@@ -5,8 +5,8 @@
 import { realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { grantProblem, type HostPlaces, isWithin, type TaskSandbox } from '@reelhost/daemon/contracts/task-sandbox';
 import { lastingSocketFolder, scratchFolder } from '@reelhost/daemon/fs/temporary-folder';
+import { grantProblem, type HostPlaces, isWithin, type TaskSandbox } from '@reelhost/daemon/tasks/task-sandbox';
 import { expandHome } from './paths.js';
 import type { TaskConfig } from './work-tables.js';
 

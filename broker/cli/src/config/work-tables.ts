@@ -1,8 +1,8 @@
 /** Defines the tables that say what a host runs: executors, tasks, queued commands and watched folders. */
 
-import { commandTaskProblem } from '@reelhost/daemon/contracts/command-task';
-import { readStdinPlaceholder, STDIN_RULE } from '@reelhost/daemon/contracts/job-placeholders';
-import { TASK_STOP_SIGNALS } from '@reelhost/daemon/contracts/task-process';
+import { commandTaskProblem } from '@reelhost/daemon/tasks/command-task';
+import { readStdinPlaceholder, STDIN_RULE } from '@reelhost/daemon/tasks/job-placeholders';
+import { TASK_STOP_SIGNALS } from '@reelhost/daemon/tasks/task-process';
 import { MAX_JOB_TIMEOUT_MS_EXTENSION, MAX_RETRIES, type ResourceCounts, readUses } from '@reelhost/protocol';
 import { z } from 'zod';
 import { patternProblem } from '../core/name-patterns.js';

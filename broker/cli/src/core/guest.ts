@@ -1,5 +1,5 @@
 /** Decides by the `[guest]` rules whether the host may work now, and whether it keeps the computer awake. */
-import type { GuestRules, GuestStatusFile } from '@reelhost/daemon/contracts/host-files';
+import type { GuestRules, GuestStatusFile } from '@reelhost/daemon/host/host-files';
 import { isWorkTime, nextWorkTime, parseWorkHours } from './work-hours.js';
 
 /** What is known about the computer and its user. */

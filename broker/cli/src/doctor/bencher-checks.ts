@@ -1,4 +1,4 @@
-import { type CheckResult, fail, skip } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, fail, skip } from '@reelhost/daemon/host/host-check';
 import { BencherTable } from '../config/bencher-table.js';
 import type { UpConfig } from '../config/config.js';
 import type { HostStatus } from '../status/host-status.js';

@@ -2,7 +2,7 @@
 
 import { chmodSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { CheckResult } from '@reelhost/daemon/contracts/host-check';
+import type { CheckResult } from '@reelhost/daemon/host/host-check';
 import { refusingPort } from '@reelhost/fixtures/harness';
 import { corpusFfmpeg } from '@reelhost/fixtures/media';
 import { describe, expect, it, vi } from 'vitest';

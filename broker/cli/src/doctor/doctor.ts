@@ -5,7 +5,7 @@
  * runner.
  */
 
-import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host/host-check';
 import { logoutEnd } from '../client/caller/caller-unit.js';
 import { serviceStart } from '../client/caller/own-service.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';

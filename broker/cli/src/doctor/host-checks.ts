@@ -1,8 +1,8 @@
 /** Checks this computer's platform, paths, disk, limits and device key, without changing anything. */
 
-import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/contracts/host-check';
-import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
+import { SourceCacheFolder } from '@reelhost/daemon/cache/source-cache';
 import { nearestFolder } from '@reelhost/daemon/fs/private-folder';
+import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host/host-check';
 import { diskSpace } from '@reelhost/daemon/platform/disk-space';
 import { shellWord } from '@reelhost/protocol/internal';
 import { COMMAND_FILE } from '../command-file.js';

@@ -1,4 +1,4 @@
-import { type CheckResult, warn } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, warn } from '@reelhost/daemon/host/host-check';
 import type { BridgeStatus } from '../client/state-dir/bridge-status.js';
 import type { UpConfig } from '../config/config.js';
 import { flagsOfPart } from './network-checks.js';

@@ -4,7 +4,7 @@
  */
 
 import { lookup } from 'node:dns/promises';
-import { type CheckResult, fail, pass, skip } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, fail, pass, skip } from '@reelhost/daemon/host/host-check';
 import { readCaFile } from '@reelhost/daemon/net/extra-ca';
 import { routeTo } from '@reelhost/daemon/net/proxy-choice';
 import { connectionFailure, requestGateway } from '../client/connect/gateway-call.js';

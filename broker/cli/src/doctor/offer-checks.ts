@@ -1,4 +1,4 @@
-import { type CheckResult, pass, warn } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, pass, warn } from '@reelhost/daemon/host/host-check';
 import { expectedExecutors } from '../client/health/part-troubles.js';
 import { withheldOffersOf, withheldOfferWarning } from '../client/health/withheld-offers.js';
 import type { UpConfig } from '../config/config.js';

@@ -1,5 +1,5 @@
 /** Tests the sandbox of each task that has one, and suggests one where other people may choose a task's input. */
-import { type CheckResult, skip } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, skip } from '@reelhost/daemon/host/host-check';
 import type { UpConfig } from '../config/config.js';
 import type { TaskConfig } from '../config/work-tables.js';
 import { planExecutors } from '../up/plan/executor-plan.js';

@@ -7,9 +7,9 @@
  * unavailable, or while only the host's service can read the token file.
  */
 
-import { type CheckResult, fail, pass, skip } from '@reelhost/daemon/contracts/host-check';
-import { senderIdOf } from '@reelhost/daemon/contracts/senders';
 import { readFailureOf, readSettingsFile } from '@reelhost/daemon/fs/settings-file';
+import { senderIdOf } from '@reelhost/daemon/gateway/senders';
+import { type CheckResult, fail, pass, skip } from '@reelhost/daemon/host/host-check';
 import { readCaFile } from '@reelhost/daemon/net/extra-ca';
 import { z } from 'zod';
 import { connectionFailure, requestGateway } from '../client/connect/gateway-call.js';

@@ -1,6 +1,6 @@
 /** Checks that the broker can tell its owner from the other users of a shared socket. */
 import { existsSync, statSync } from 'node:fs';
-import { type CheckResult, pass, warn } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, pass, warn } from '@reelhost/daemon/host/host-check';
 import { peerLookupProblem } from '@reelhost/daemon/platform/peer-user';
 import { OWNER_SOCKET_SUFFIX } from '@reelhost/protocol/internal';
 

@@ -1,6 +1,6 @@
 /** Checks for settings that are valid, but will not do what their owner expects. */
 import { existsSync } from 'node:fs';
-import { type CheckResult, warn } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, warn } from '@reelhost/daemon/host/host-check';
 import { unlessInJob } from '../client/health/setup-warnings.js';
 import type { UpConfig } from '../config/config.js';
 import { insecureDevWarnings } from '../config/insecure-dev.js';

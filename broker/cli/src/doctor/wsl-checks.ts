@@ -1,9 +1,9 @@
 /** Checks what a host needs under WSL 2. The checks follow Microsoft's documentation and have never run on Windows. */
 import { existsSync, readdirSync, readFileSync, statfsSync } from 'node:fs';
 import { release } from 'node:os';
-import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/contracts/host-check';
-import type { GuestRules } from '@reelhost/daemon/contracts/host-files';
 import { nearestFolder } from '@reelhost/daemon/fs/private-folder';
+import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/host/host-check';
+import type { GuestRules } from '@reelhost/daemon/host/host-files';
 import { isWsl } from '@reelhost/daemon/platform/wsl';
 
 /** The facts about the system on which the checks are based. */

@@ -1,5 +1,5 @@
 /** Checks that schedules and `[guest]` hours will follow the same clock as the rest of the host. */
-import { type CheckResult, pass, warn } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, pass, warn } from '@reelhost/daemon/host/host-check';
 import { withBroker } from '../client/connect/broker-access.js';
 import { readSchedules } from '../client/jobs/schedule-list.js';
 import type { PathOptions } from '../config/paths.js';

@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
 import { join } from 'node:path';
-import { type GatewaySocket, gatewaySocketOf, gatewaySocketsIn } from '@reelhost/daemon/contracts/gateway-sockets';
+import { type GatewaySocket, gatewaySocketOf, gatewaySocketsIn } from '@reelhost/daemon/gateway/gateway-sockets';
 import { defaultStateDir, expandHome } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 

@@ -1,5 +1,5 @@
 /** Implements `reelhost cache clear`, which empties the source cache. It needs no host, and disturbs no running job. */
-import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
+import { SourceCacheFolder } from '@reelhost/daemon/cache/source-cache';
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count, formatBytes } from '../terminal/amounts.js';

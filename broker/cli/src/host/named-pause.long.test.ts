@@ -1,7 +1,7 @@
 /** Pauses of a task, an executor or a queue, the filter `--queue` and `[queues]`, on real hosts. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { writeNamedPause } from '@reelhost/daemon/contracts/named-pauses';
+import { writeNamedPause } from '@reelhost/daemon/pauses/named-pauses';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { eventually, type Owner, python, test } from '../../tests/owner.js';

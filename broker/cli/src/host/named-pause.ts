@@ -3,16 +3,11 @@
  * file in the state directory, so it works while the host is down.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import {
-  endNamedPause,
-  type NamedPause,
-  readNamedPauses,
-  writeNamedPause,
-} from '@reelhost/daemon/contracts/named-pauses';
-import { pauseEndIn } from '@reelhost/daemon/contracts/pause-end';
-import { labelOf, type PauseTarget, pausesExecutor } from '@reelhost/daemon/contracts/pause-target';
-import { readGate } from '@reelhost/daemon/contracts/work-gate';
 import { takeStateFolder } from '@reelhost/daemon/fs/private-folder';
+import { endNamedPause, type NamedPause, readNamedPauses, writeNamedPause } from '@reelhost/daemon/pauses/named-pauses';
+import { pauseEndIn } from '@reelhost/daemon/pauses/pause-end';
+import { labelOf, type PauseTarget, pausesExecutor } from '@reelhost/daemon/pauses/pause-target';
+import { readGate } from '@reelhost/daemon/pauses/work-gate';
 import { redactLine } from '@reelhost/protocol';
 import { inspect, requireCurrentRelease, requireCurrentUp } from '../client/connect/connection.js';
 import { ANSWER_WITHIN_MS, askBroker, rereadGate } from '../client/health/broker-status.js';

@@ -4,9 +4,9 @@
  */
 import { existsSync, statSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { MAX_NOTE_CHARS } from '@reelhost/daemon/contracts/host-files';
-import { readGate } from '@reelhost/daemon/contracts/work-gate';
 import { takeStateFolder } from '@reelhost/daemon/fs/private-folder';
+import { MAX_NOTE_CHARS } from '@reelhost/daemon/host/host-files';
+import { readGate } from '@reelhost/daemon/pauses/work-gate';
 import { refuseOldHost, rereadGate } from '../client/health/broker-status.js';
 import { readLiveBridges } from '../client/state-dir/bridge-status.js';
 import { isOtherUsersHost, isOtherUsersSharedSocket } from '../client/state-dir/member-view.js';

@@ -1,6 +1,6 @@
 /** Resolves the names that users give to `pause` and `resume`. They are spelt as for `restart`. */
 import { existsSync } from 'node:fs';
-import { type PauseTarget, withoutProcessNumber } from '@reelhost/daemon/contracts/pause-target';
+import { type PauseTarget, withoutProcessNumber } from '@reelhost/daemon/pauses/pause-target';
 import { isUpAlive, readUpStatus } from '../client/state-dir/status-file.js';
 import { COMMAND_PARTS } from '../config/part.js';
 import { findParts, unknownPartError } from '../config/part-names.js';

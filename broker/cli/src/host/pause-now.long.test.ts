@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setTimeout as wait } from 'node:timers/promises';
-import { writeHostFile } from '@reelhost/daemon/contracts/host-files';
+import { writeHostFile } from '@reelhost/daemon/host/host-files';
 import { procFile, requires, until } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ChunkHost, LONG_WAIT } from '../../tests/chunk-host.js';

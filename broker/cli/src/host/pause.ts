@@ -1,7 +1,7 @@
 /** Implements `reelhost pause` and `resume`. */
-import { readHostFile } from '@reelhost/daemon/contracts/host-files';
-import { type NamedPause, readNamedPauses } from '@reelhost/daemon/contracts/named-pauses';
-import { isPausedNow, readGate, readGuest, type WorkGate } from '@reelhost/daemon/contracts/work-gate';
+import { readHostFile } from '@reelhost/daemon/host/host-files';
+import { type NamedPause, readNamedPauses } from '@reelhost/daemon/pauses/named-pauses';
+import { isPausedNow, readGate, readGuest, type WorkGate } from '@reelhost/daemon/pauses/work-gate';
 import type { HostPolicy } from '@reelhost/protocol';
 import { describePauseLimits, limitedBy } from '../client/jobs/interruption-effects.js';
 import { shortId } from '../client/jobs/job-ids.js';

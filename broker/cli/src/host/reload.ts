@@ -1,10 +1,10 @@
 /** Implements `reelhost reload` and `restart NAME`, which send a request to the host and then poll its status file. */
 
 import { setTimeout as wait } from 'node:timers/promises';
-import type { BridgeJob } from '@reelhost/daemon/contracts/host-files';
-import { readNamedPauses } from '@reelhost/daemon/contracts/named-pauses';
-import { pausesExecutor } from '@reelhost/daemon/contracts/pause-target';
-import { readGate } from '@reelhost/daemon/contracts/work-gate';
+import type { BridgeJob } from '@reelhost/daemon/host/host-files';
+import { readNamedPauses } from '@reelhost/daemon/pauses/named-pauses';
+import { pausesExecutor } from '@reelhost/daemon/pauses/pause-target';
+import { readGate } from '@reelhost/daemon/pauses/work-gate';
 import { type RuntimeView, shellWord } from '@reelhost/protocol/internal';
 import { inspect } from '../client/connect/connection.js';
 import { ANSWER_WITHIN_MS, askBroker, readExecutor, refuseOldHost } from '../client/health/broker-status.js';

@@ -1,7 +1,7 @@
 /** Implements `reelhost stop`, which ends `reelhost up` as Ctrl-C does, and says what becomes of the running jobs. */
 import { setTimeout as wait } from 'node:timers/promises';
-import type { BridgeJob } from '@reelhost/daemon/contracts/host-files';
-import { readGate } from '@reelhost/daemon/contracts/work-gate';
+import type { BridgeJob } from '@reelhost/daemon/host/host-files';
+import { readGate } from '@reelhost/daemon/pauses/work-gate';
 import { type HeldJob, rereadGate } from '../client/health/broker-status.js';
 import {
   awaitedJobs,

@@ -1,7 +1,7 @@
 /** What the commands make of work that the broker cannot see on a connected executor, or while there is no broker. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { HOST_FILES } from '@reelhost/daemon/contracts/host-files';
+import { HOST_FILES } from '@reelhost/daemon/host/host-files';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
 import { eventually, type Owner, python, test } from '../../tests/owner.js';

@@ -1,10 +1,10 @@
 /** Implements `reelhost cancel`, which ends running and waiting jobs. */
 
-import { chunkParentOf, hasReachableChunks } from '@reelhost/daemon/contracts/chunk-notes';
-import type { BridgeJob } from '@reelhost/daemon/contracts/host-files';
-import { jobsWithChunks, removeChunks } from '@reelhost/daemon/contracts/kept-chunks';
-import { LOCAL_RUN_TASK, sweepWorkFolders } from '@reelhost/daemon/contracts/local-run';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { chunkParentOf, hasReachableChunks } from '@reelhost/daemon/encodes/chunk-notes';
+import { jobsWithChunks, removeChunks } from '@reelhost/daemon/encodes/kept-chunks';
+import { LOCAL_RUN_TASK, sweepWorkFolders } from '@reelhost/daemon/encodes/local-run';
+import type { BridgeJob } from '@reelhost/daemon/host/host-files';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { type AskedHost, withBroker } from '../client/connect/broker-access.js';
 import { inspect } from '../client/connect/connection.js';

@@ -10,8 +10,8 @@
 
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { commitEdit, discardEdit, stageEdit } from '@reelhost/daemon/contracts/command-edit';
-import { readOrderedCommand } from '@reelhost/daemon/contracts/command-order';
+import { commitEdit, discardEdit, stageEdit } from '@reelhost/daemon/commands/command-edit';
+import { readOrderedCommand } from '@reelhost/daemon/commands/command-order';
 import { LifeLock, LockedError } from '@reelhost/daemon/fs/life-lock';
 import type { JobView } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';

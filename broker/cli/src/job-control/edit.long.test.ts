@@ -1,7 +1,7 @@
 /** `reelhost edit` on a real host. The editors are shell scripts, which also act while the file is open. */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { stageEdit } from '@reelhost/daemon/contracts/command-edit';
-import { readOrderedCommand } from '@reelhost/daemon/contracts/command-order';
+import { stageEdit } from '@reelhost/daemon/commands/command-edit';
+import { readOrderedCommand } from '@reelhost/daemon/commands/command-order';
 import { until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { User } from '../../tests/user.js';

@@ -8,7 +8,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { readOrderedCommand, readOrderedEnvironment } from '@reelhost/daemon/contracts/command-order';
+import { readOrderedCommand, readOrderedEnvironment } from '@reelhost/daemon/commands/command-order';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import { programProblem } from '@reelhost/daemon/platform/programs';

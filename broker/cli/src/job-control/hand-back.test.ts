@@ -1,6 +1,6 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { HOST_FILES, writeHostFile } from '@reelhost/daemon/contracts/host-files';
+import { HOST_FILES, writeHostFile } from '@reelhost/daemon/host/host-files';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, it } from 'vitest';
 import { handBack } from './hand-back.js';

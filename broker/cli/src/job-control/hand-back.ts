@@ -3,12 +3,7 @@
  * because the broker knows only the ops.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import {
-  type BridgeCancelFile,
-  type BridgeJob,
-  readHostFile,
-  writeHostFile,
-} from '@reelhost/daemon/contracts/host-files';
+import { type BridgeCancelFile, type BridgeJob, readHostFile, writeHostFile } from '@reelhost/daemon/host/host-files';
 import { type BrokerClient, sessionTaskKey } from '@reelhost/sdk';
 import type { JobEntry } from '../client/jobs/history.js';
 import { findJobs, splitIds } from '../client/jobs/job-ids.js';

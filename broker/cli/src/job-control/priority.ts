@@ -1,6 +1,6 @@
 /** Implements `reelhost priority`, which reorders waiting jobs, and the steps that a running job has yet to start. */
 
-import { outageIn } from '@reelhost/daemon/contracts/gateway-outage';
+import { outageIn } from '@reelhost/daemon/gateway/gateway-outage';
 import { MAX_PRIORITY } from '@reelhost/protocol';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';
 import { withBroker } from '../client/connect/broker-access.js';

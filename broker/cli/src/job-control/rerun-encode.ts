@@ -1,6 +1,6 @@
 /** Reads the command that `rerun` copies from an encode's order. */
 import { existsSync, readFileSync } from 'node:fs';
-import { jobFile, pipedLists, readLocalOrder } from '@reelhost/daemon/contracts/local-run';
+import { jobFile, pipedLists, readLocalOrder } from '@reelhost/daemon/encodes/local-run';
 import { usage } from '../exit-codes.js';
 import type { Command } from '../run/submit.js';
 

@@ -3,7 +3,7 @@
  * refuses the rerun if the journal and the job's order no longer hold all of them.
  */
 
-import { hasCommandOrder, orderFile, readOrderedEnvironment } from '@reelhost/daemon/contracts/command-order';
+import { hasCommandOrder, orderFile, readOrderedEnvironment } from '@reelhost/daemon/commands/command-order';
 import { type JobView, shellWord } from '@reelhost/protocol/internal';
 import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connect/connection.js';

@@ -11,8 +11,8 @@ import {
   orderFile,
   readOrderedCommand,
   readOrderedEnvironment,
-} from '@reelhost/daemon/contracts/command-order';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run-task';
+} from '@reelhost/daemon/commands/command-order';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run-task';
 import { commandLine, labelsOf } from '@reelhost/protocol/internal';
 import type { BrokerClient, EnqueueRequest, JobHandle } from '@reelhost/sdk';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';

@@ -5,7 +5,7 @@ import {
   orderFile,
   readOrderedCommand,
   readOrderedEnvironment,
-} from '@reelhost/daemon/contracts/command-order';
+} from '@reelhost/daemon/commands/command-order';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import type { BrokerClient } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connect/connection.js';

@@ -3,8 +3,8 @@
  * that failed with them.
  */
 
-import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
-import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/contracts/local-run';
+import { isCommandTask } from '@reelhost/daemon/commands/command-order';
+import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/encodes/local-run';
 import { type BrokerClient, BrokerError, type JobOutcome } from '@reelhost/sdk';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';
 import { withBroker } from '../client/connect/broker-access.js';

@@ -1,6 +1,6 @@
 /** Reads what the lists of the broker leave out: arguments, result and error of one job. */
 
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { readPeakMemory } from '@reelhost/daemon/output/peak-memory';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';

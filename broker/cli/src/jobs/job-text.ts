@@ -1,6 +1,6 @@
 /** Formats the texts that the list of jobs and the view of one job share. */
 
-import { outageIn } from '@reelhost/daemon/contracts/gateway-outage';
+import { outageIn } from '@reelhost/daemon/gateway/gateway-outage';
 import { serviceStart } from '../client/caller/own-service.js';
 import { hasEndedEarly, isWorking, type JobEntry, type JobState, type OpEntry } from '../client/jobs/history.js';
 import { failedRunText } from '../client/jobs/interruption-effects.js';

@@ -1,6 +1,6 @@
 /** Advises what to do about a failed job. It suggests `retry` only where that can succeed. */
-import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
-import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/contracts/local-run';
+import { isCommandTask } from '@reelhost/daemon/commands/command-order';
+import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/encodes/local-run';
 import type { JobEntry } from '../client/jobs/history.js';
 import { OWN_SUBMITTERS } from '../client/jobs/job-filter.js';
 import type { IdFormat } from '../client/jobs/job-ids.js';

@@ -1,7 +1,7 @@
 /** Implements `reelhost jobs ID`, which shows everything about one job. */
 
-import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/contracts/local-run';
-import { readGate } from '@reelhost/daemon/contracts/work-gate';
+import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/encodes/local-run';
+import { readGate } from '@reelhost/daemon/pauses/work-gate';
 import { commandLine } from '@reelhost/protocol/internal';
 import { withBroker } from '../client/connect/broker-access.js';
 import { outagesOf, outageText } from '../client/health/gateway-outages.js';

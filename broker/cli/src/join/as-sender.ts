@@ -5,15 +5,9 @@
  * accepted it. So the command may be repeated after any failure, and a wrong code does not destroy a working token.
  */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
-import {
-  hashOfToken,
-  newSenderToken,
-  SENDER_ID,
-  SENDER_PAIR_PATH,
-  senderIdOf,
-} from '@reelhost/daemon/contracts/senders';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
+import { hashOfToken, newSenderToken, SENDER_ID, SENDER_PAIR_PATH, senderIdOf } from '@reelhost/daemon/gateway/senders';
 import { z } from 'zod';
 import { callGateway } from '../client/connect/gateway-call.js';
 import { senderFiles, storedCredential } from '../config/sender-credential.js';

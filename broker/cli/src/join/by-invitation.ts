@@ -3,9 +3,9 @@
  * once, and the gateway answers the same key and code in the same way.
  */
 import { dirname, join } from 'node:path';
-import { readInvitation } from '@reelhost/daemon/contracts/pairing';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
+import { readInvitation } from '@reelhost/daemon/gateway/pairing';
 import { isLoopback } from '@reelhost/daemon/net/loopback';
 import { expandHome, type HostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';

@@ -2,8 +2,8 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { HOST_FILES } from '@reelhost/daemon/contracts/host-files';
-import { readGate } from '@reelhost/daemon/contracts/work-gate';
+import { HOST_FILES } from '@reelhost/daemon/host/host-files';
+import { readGate } from '@reelhost/daemon/pauses/work-gate';
 import { askUp } from '../client/host/requests.js';
 import { drainRiskLines } from '../client/jobs/interruption-effects.js';
 import { checkBridge, readBridgeStatus } from '../client/state-dir/bridge-status.js';

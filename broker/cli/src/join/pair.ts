@@ -3,7 +3,7 @@
  * answer is limited in size and validated.
  */
 import { isIP } from 'node:net';
-import { authorityFingerprint, PAIR_PATH, type PairRequest, pairingText } from '@reelhost/daemon/contracts/pairing';
+import { authorityFingerprint, PAIR_PATH, type PairRequest, pairingText } from '@reelhost/daemon/gateway/pairing';
 import { mayAskProxy, mayConnect, ownNetworks } from '@reelhost/daemon/net/store-rule';
 import { z } from 'zod';
 import { callGateway } from '../client/connect/gateway-call.js';

@@ -5,7 +5,7 @@
  */
 
 import { createHash, randomBytes } from 'node:crypto';
-import { PAIR_PATH } from '@reelhost/daemon/contracts/pairing';
+import { PAIR_PATH } from '@reelhost/daemon/gateway/pairing';
 import { shellWord } from '@reelhost/protocol/internal';
 import { z } from 'zod';
 import { connectionFailure, type Reply, requestGateway } from '../client/connect/gateway-call.js';

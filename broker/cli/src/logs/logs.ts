@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { HOST_FILES } from '@reelhost/daemon/contracts/host-files';
+import { HOST_FILES } from '@reelhost/daemon/host/host-files';
 import { shellWord } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { withBroker } from '../client/connect/broker-access.js';

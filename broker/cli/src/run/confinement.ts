@@ -1,5 +1,5 @@
 /** Reads from the executors' registrations whether the host runs ffmpeg in a sandbox. */
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run';
 import type { BrokerClient } from '@reelhost/sdk';
 import { inspect } from '../client/connect/connection.js';
 import { restartAdvice } from '../client/health/ffmpeg-probing.js';

@@ -2,7 +2,7 @@
 
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import type { LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
+import type { LocalRunOrder } from '@reelhost/daemon/encodes/local-run';
 import { readFailureOf, readSettingsFile } from '@reelhost/daemon/fs/settings-file';
 import { configPath, expandHome } from '../config/paths.js';
 import { HOW_TO_JOIN, storedCredential } from '../config/sender-credential.js';

@@ -2,9 +2,9 @@
  * Finds an unfinished job with the same command. Such duplicates arise when a user retypes a command after a reboot,
  * although its first job resumes by itself.
  */
-import { commandKey } from '@reelhost/daemon/contracts/chunk-notes';
-import { jobsWithChunks } from '@reelhost/daemon/contracts/kept-chunks';
-import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/contracts/local-run';
+import { commandKey } from '@reelhost/daemon/encodes/chunk-notes';
+import { jobsWithChunks } from '@reelhost/daemon/encodes/kept-chunks';
+import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/encodes/local-run';
 import type { BrokerClient } from '@reelhost/sdk';
 import { inspect, requireStateDir } from '../client/connect/connection.js';
 import { LISTS, UNFINISHED } from '../client/jobs/job-filter.js';

@@ -1,7 +1,7 @@
 /** Finds out where the recording of a job that did not succeed is kept. */
 import { setTimeout as wait } from 'node:timers/promises';
-import { recordingNotice } from '@reelhost/daemon/contracts/recordings';
-import { isWorkFolderInUse, sweepWorkFolders } from '@reelhost/daemon/contracts/work-folders';
+import { recordingNotice } from '@reelhost/daemon/encodes/recordings';
+import { isWorkFolderInUse, sweepWorkFolders } from '@reelhost/daemon/encodes/work-folders';
 import { keptFolderIn } from '@reelhost/daemon/fs/kept-folder';
 import { SAVE_MS } from '@reelhost/protocol/internal';
 import { printNotice } from '../terminal/terminal.js';

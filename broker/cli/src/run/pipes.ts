@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { isStdin, jobFile, type LocalPipes, openOrders } from '@reelhost/daemon/contracts/local-run';
+import { isStdin, jobFile, type LocalPipes, openOrders } from '@reelhost/daemon/encodes/local-run';
 import { processMark } from '@reelhost/daemon/platform/processes';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { printNotice } from '../terminal/terminal.js';

@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run';
 import { refusingPort, requires } from '@reelhost/fixtures/harness';
 import { BrokerClient, type JobOutcome, type JsonObject } from '@reelhost/sdk';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -5,10 +5,10 @@
 
 import { existsSync, statSync } from 'node:fs';
 import { basename, isAbsolute } from 'node:path';
-import { hasReachableChunks } from '@reelhost/daemon/contracts/chunk-notes';
-import { removeChunks } from '@reelhost/daemon/contracts/kept-chunks';
-import { LOCAL_RUN_TASK, removeLocalOrder } from '@reelhost/daemon/contracts/local-run';
-import { isRecording } from '@reelhost/daemon/contracts/recordings';
+import { hasReachableChunks } from '@reelhost/daemon/encodes/chunk-notes';
+import { removeChunks } from '@reelhost/daemon/encodes/kept-chunks';
+import { LOCAL_RUN_TASK, removeLocalOrder } from '@reelhost/daemon/encodes/local-run';
+import { isRecording } from '@reelhost/daemon/encodes/recordings';
 import { bytesOf, MAX_FILE_NAME_BYTES } from '@reelhost/media/internal';
 import { shellWord } from '@reelhost/protocol/internal';
 import type { BrokerClient, JobOutcome } from '@reelhost/sdk';

@@ -2,7 +2,7 @@
  * Finds out how an ffmpeg command uses the standard streams. This must also work for commands that the validator
  * refuses.
  */
-import { isStdin, isStdout } from '@reelhost/daemon/contracts/local-run';
+import { isStdin, isStdout } from '@reelhost/daemon/encodes/local-run';
 
 /** An argument that may name a file, with its index in `argv` and the format that a preceding `-f` has set. */
 export interface Operand {

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { basename } from 'node:path';
-import { freeChunks, jobsWithChunks } from '@reelhost/daemon/contracts/kept-chunks';
+import { freeChunks, jobsWithChunks } from '@reelhost/daemon/encodes/kept-chunks';
 import {
   type FoundFile,
   jobFile,
@@ -13,8 +13,8 @@ import {
   type PresetOrder,
   readLocalOrder,
   writeLocalOrder,
-} from '@reelhost/daemon/contracts/local-run';
-import { passedVariables } from '@reelhost/daemon/contracts/run-variables';
+} from '@reelhost/daemon/encodes/local-run';
+import { passedVariables } from '@reelhost/daemon/encodes/run-variables';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import { isInterruptedStep, isOperatorCancel } from '@reelhost/protocol/internal';
 import type { BrokerClient, EnqueueRequest, JobHandle } from '@reelhost/sdk';

@@ -1,6 +1,6 @@
 /** Implements `reelhost schedules run`, which queues one job of a schedule now. The schedule keeps its times. */
 import { randomUUID } from 'node:crypto';
-import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
+import { isCommandTask } from '@reelhost/daemon/commands/command-order';
 import { submissionJobId } from '@reelhost/protocol';
 import { scheduleOrderId, withOrderMark } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError } from '@reelhost/sdk';

@@ -5,7 +5,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
-import { readOrderedCommand } from '@reelhost/daemon/contracts/command-order';
+import { readOrderedCommand } from '@reelhost/daemon/commands/command-order';
 import { commandLine, SCHEDULE_ORDER_PREFIX, scheduleOrderArgs, scheduleOrderId } from '@reelhost/protocol/internal';
 import { type BrokerClient, raw } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connect/connection.js';

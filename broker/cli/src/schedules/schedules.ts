@@ -1,5 +1,5 @@
 /** Lists, adds and removes schedules for `reelhost schedules`. Its subcommand `run` is in run-schedule.ts. */
-import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
+import { isCommandTask } from '@reelhost/daemon/commands/command-order';
 import { nearest } from '@reelhost/daemon/nearest';
 import { isZoneName, shellWord } from '@reelhost/protocol/internal';
 import { serviceStart } from '../client/caller/own-service.js';

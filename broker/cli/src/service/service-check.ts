@@ -1,6 +1,6 @@
 /** Checks for `doctor` whether the service survives a logout and a busy machine, and still finds its programs. */
 import { existsSync, readFileSync } from 'node:fs';
-import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host/host-check';
 import { lingerFault } from './linger.js';
 import { managerOf } from './manager.js';
 import { WRITTEN_BY } from './service-file.js';

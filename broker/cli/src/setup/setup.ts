@@ -4,7 +4,7 @@
  */
 
 import { existsSync } from 'node:fs';
-import type { CheckResult } from '@reelhost/daemon/contracts/host-check';
+import type { CheckResult } from '@reelhost/daemon/host/host-check';
 import { shellWord } from '@reelhost/protocol/internal';
 import { printSetupWarnings } from '../client/health/setup-warnings.js';
 import { withheldOffersOf, withheldOfferWarning } from '../client/health/withheld-offers.js';

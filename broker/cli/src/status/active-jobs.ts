@@ -1,7 +1,7 @@
 /**
  * Lists the jobs that occupy a host: those that the broker runs, and remote ones that a bridge holds between two ops.
  */
-import type { BridgeJob } from '@reelhost/daemon/contracts/host-files';
+import type { BridgeJob } from '@reelhost/daemon/host/host-files';
 import type { JobEntry } from '../client/jobs/history.js';
 import type { HostStatus } from './host-status.js';
 

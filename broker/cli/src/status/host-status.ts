@@ -3,12 +3,12 @@
  * whether the host is healthy, and what to do if not. A problem's code never changes, but its message may.
  */
 
-import type { GuestStatusFile } from '@reelhost/daemon/contracts/host-files';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run-task';
-import { type NamedPause, readNamedPauses } from '@reelhost/daemon/contracts/named-pauses';
-import { labelOf, pausesExecutor } from '@reelhost/daemon/contracts/pause-target';
-import { readGate, readGuest, type WorkGate } from '@reelhost/daemon/contracts/work-gate';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run-task';
+import type { GuestStatusFile } from '@reelhost/daemon/host/host-files';
 import { INSTALL_HINT } from '@reelhost/daemon/install-hint';
+import { type NamedPause, readNamedPauses } from '@reelhost/daemon/pauses/named-pauses';
+import { labelOf, pausesExecutor } from '@reelhost/daemon/pauses/pause-target';
+import { readGate, readGuest, type WorkGate } from '@reelhost/daemon/pauses/work-gate';
 import { isProcessAlive } from '@reelhost/daemon/platform/processes';
 import { serviceStart } from '../client/caller/own-service.js';
 import { type BrokerStatus, readBrokerStatus } from '../client/health/broker-status.js';

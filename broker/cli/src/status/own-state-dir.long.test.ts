@@ -1,6 +1,6 @@
 /** The commands find the files of a host whose configuration sets `state_dir`. */
 import { mkdirSync } from 'node:fs';
-import { readGate } from '@reelhost/daemon/contracts/work-gate';
+import { readGate } from '@reelhost/daemon/pauses/work-gate';
 import { expect } from 'vitest';
 import { eventually, test } from '../../tests/owner.js';
 

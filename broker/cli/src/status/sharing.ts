@@ -1,6 +1,6 @@
 /** Reads and formats who holds and awaits the host's resources, and which schedules fire next. */
-import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run-task';
+import { isCommandTask } from '@reelhost/daemon/commands/command-order';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run-task';
 import type { DemandView, ResourcesView } from '@reelhost/protocol';
 import { inspect } from '../client/connect/connection.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';

@@ -1,5 +1,5 @@
 /** Describes the source cache for `status`. Its size is read from the disk, so it shows on a stopped host too. */
-import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
+import { SourceCacheFolder } from '@reelhost/daemon/cache/source-cache';
 import type { BrokerStatus } from '../client/health/broker-status.js';
 import type { Trouble } from '../client/health/trouble.js';
 import { numberOf } from '../core/json-fields.js';

@@ -1,7 +1,7 @@
 /** Implements `reelhost status`, which shows the host's state. It exits with 0 if healthy, 3 if not running, else 4. */
 import { setTimeout as wait } from 'node:timers/promises';
-import { COMMAND_TASKS } from '@reelhost/daemon/contracts/command-order';
-import { type PauseTarget, pausesExecutor } from '@reelhost/daemon/contracts/pause-target';
+import { COMMAND_TASKS } from '@reelhost/daemon/commands/command-order';
+import { type PauseTarget, pausesExecutor } from '@reelhost/daemon/pauses/pause-target';
 import type { ExecutorStatus } from '../client/health/broker-status.js';
 import { BRIDGES, type BridgeName, type BridgeStatus, GATEWAY_PAUSE } from '../client/state-dir/bridge-status.js';
 import { describePause } from '../client/state-dir/named-pauses.js';

@@ -2,9 +2,9 @@
 
 import { existsSync, readFileSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
-import { COMMAND_TASKS, type OrderedCommand } from '@reelhost/daemon/contracts/command-order';
-import { jobPlaceholdersOf } from '@reelhost/daemon/contracts/command-task';
+import { COMMAND_TASKS, type OrderedCommand } from '@reelhost/daemon/commands/command-order';
 import { programProblem } from '@reelhost/daemon/platform/programs';
+import { jobPlaceholdersOf } from '@reelhost/daemon/tasks/command-task';
 import { commandLine } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { outsideJob } from '../client/caller/outside-job.js';

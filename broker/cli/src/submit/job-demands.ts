@@ -5,9 +5,9 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { jobPlaceholdersOf } from '@reelhost/daemon/contracts/command-task';
-import { HOST_FILES } from '@reelhost/daemon/contracts/host-files';
-import { demandsOf, dependencyCountFault, type JobDemands } from '@reelhost/daemon/contracts/job-placeholders';
+import { HOST_FILES } from '@reelhost/daemon/host/host-files';
+import { jobPlaceholdersOf } from '@reelhost/daemon/tasks/command-task';
+import { demandsOf, dependencyCountFault, type JobDemands } from '@reelhost/daemon/tasks/job-placeholders';
 import { shellWord } from '@reelhost/protocol/internal';
 import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
 import { inspect, requireStateDir } from '../client/connect/connection.js';

@@ -3,8 +3,8 @@
  * printed line changes those inputs.
  */
 import { fstatSync, realpathSync } from 'node:fs';
-import { pathArrayOf } from '@reelhost/daemon/contracts/path-array';
-import { isWithin } from '@reelhost/daemon/contracts/task-sandbox';
+import { pathArrayOf } from '@reelhost/daemon/tasks/path-array';
+import { isWithin } from '@reelhost/daemon/tasks/task-sandbox';
 import { fieldsOf } from '../core/json-fields.js';
 import { plain } from '../terminal/terminal.js';
 import type { Input } from './order-writer.js';

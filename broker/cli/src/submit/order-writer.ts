@@ -6,6 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { copyFileSync, existsSync, linkSync, rmSync, statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
+import { SourceCacheFolder } from '@reelhost/daemon/cache/source-cache';
 import {
   ORDER_FILES,
   type OrderedCommand,
@@ -13,9 +14,8 @@ import {
   type OrderFile,
   orderFile,
   ordersFolder,
-} from '@reelhost/daemon/contracts/command-order';
-import { type Claim, claimJob, openClaims } from '@reelhost/daemon/contracts/order-claims';
-import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
+} from '@reelhost/daemon/commands/command-order';
+import { type Claim, claimJob, openClaims } from '@reelhost/daemon/commands/order-claims';
 import { diskSpaceSync, settleDisk } from '@reelhost/daemon/platform/disk-space';
 import { flushFile, flushFolder } from '@reelhost/daemon/platform/flush';
 import { withOrderMark } from '@reelhost/protocol/internal';

@@ -1,5 +1,5 @@
 /** Turns the words and flags of `submit` into jobs. Mistakes that need no host are rejected before a host starts. */
-import { TWO_INPUTS } from '@reelhost/daemon/contracts/job-placeholders';
+import { TWO_INPUTS } from '@reelhost/daemon/tasks/job-placeholders';
 import { type BrokerClient, raw } from '@reelhost/sdk';
 import { inspect, requireStateDir } from '../client/connect/connection.js';
 import { stepOf } from '../client/steps/step-request.js';

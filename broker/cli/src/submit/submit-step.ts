@@ -1,7 +1,7 @@
 /** Implements `reelhost submit --step`, which submits a job or finds the recorded one, and exits with its outcome. */
 import { createHash, type Hash, randomBytes } from 'node:crypto';
 import { constants } from 'node:os';
-import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
+import { isCommandTask } from '@reelhost/daemon/commands/command-order';
 import type { BrokerClient, EnqueueRequest, OutcomeError } from '@reelhost/sdk';
 import { INTERRUPTED } from '../client/progress/job-progress.js';
 import { awaitOwnJob, endWithFailure, enqueueOwnJob, type OwnJob } from '../client/steps/own-job.js';

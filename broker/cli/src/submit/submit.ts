@@ -1,6 +1,6 @@
 /** Implements `reelhost submit`, for tasks and commands. All input is validated before the first job is submitted. */
 
-import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
+import { isCommandTask } from '@reelhost/daemon/commands/command-order';
 import { wholeOfQueue } from '@reelhost/protocol';
 import type { JobLabels } from '@reelhost/protocol/internal';
 import { BrokerError, type JobHandle } from '@reelhost/sdk';

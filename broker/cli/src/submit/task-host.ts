@@ -1,8 +1,8 @@
 /** Connects to a host for jobs of any task, and finds out whether it serves a task. */
 import { existsSync, realpathSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { JobDemands } from '@reelhost/daemon/contracts/job-placeholders';
 import { nearest } from '@reelhost/daemon/nearest';
+import type { JobDemands } from '@reelhost/daemon/tasks/job-placeholders';
 import type { BrokerClient, RawJson } from '@reelhost/sdk';
 import { asCommandError } from '../client/connect/broker-access.js';
 import { inspect, requireStateDir } from '../client/connect/connection.js';

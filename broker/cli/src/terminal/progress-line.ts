@@ -1,6 +1,6 @@
 /** Shows a job's progress on standard error. */
 
-import { outageIn } from '@reelhost/daemon/contracts/gateway-outage';
+import { outageIn } from '@reelhost/daemon/gateway/gateway-outage';
 import type { ReportedFacts } from '@reelhost/protocol/internal';
 import { FOR_GATEWAY, progressBar, progressText } from './progress-text.js';
 import { canRedraw, printable, printNotice, widthOf } from './terminal.js';

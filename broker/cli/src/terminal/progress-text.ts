@@ -1,6 +1,6 @@
 /** Formats a program's progress as a short text and as a bar. */
 
-import { outageIn } from '@reelhost/daemon/contracts/gateway-outage';
+import { outageIn } from '@reelhost/daemon/gateway/gateway-outage';
 import { formatTime } from '@reelhost/media/internal';
 import type { ReportedFacts } from '@reelhost/protocol/internal';
 

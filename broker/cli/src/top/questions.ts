@@ -2,7 +2,7 @@
  * Builds the confirmations of `top` that state an action's consequences for a gateway's customer. Each is meant to fit
  * two rows of 80 columns.
  */
-import type { BridgeJob } from '@reelhost/daemon/contracts/host-files';
+import type { BridgeJob } from '@reelhost/daemon/host/host-files';
 import { NEEDS_ANOTHER_MACHINE, withPauseLimits } from '../client/jobs/interruption-effects.js';
 import type { HostStatus } from '../status/host-status.js';
 import { count, formatMoment } from '../terminal/amounts.js';

@@ -3,7 +3,7 @@
  * but without the result.
  */
 import { accessSync, constants, existsSync } from 'node:fs';
-import { jobFile } from '@reelhost/daemon/contracts/local-run';
+import { jobFile } from '@reelhost/daemon/encodes/local-run';
 import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';
 import { awaitHost } from '../client/connect/await-host.js';

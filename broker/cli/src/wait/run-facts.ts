@@ -1,5 +1,5 @@
 /** Reads the name and the times of an ended job for its outcome line, because the job's outcome has neither. */
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run-task';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run-task';
 import type { BrokerClient } from '@reelhost/sdk';
 import { type Broker, inspect } from '../client/connect/connection.js';
 import { defaultName } from '../client/jobs/discreet-name.js';

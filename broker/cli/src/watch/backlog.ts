@@ -1,4 +1,4 @@
-import { WatchedJob } from '@reelhost/daemon/contracts/watched-job';
+import { WatchedJob } from '@reelhost/daemon/tasks/watched-job';
 import type { JobOutcome } from '@reelhost/sdk';
 import { setAwaited } from '../client/state-dir/awaited-jobs.js';
 import { runningHost } from '../config/paths.js';

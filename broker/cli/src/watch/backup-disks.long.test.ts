@@ -2,8 +2,8 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { WatchedJob } from '@reelhost/daemon/contracts/watched-job';
 import { copyBeforeJob } from '@reelhost/daemon/kept/task-copies';
+import { WatchedJob } from '@reelhost/daemon/tasks/watched-job';
 import { FaultyDisk, keptTexts, requires, Scope, until } from '@reelhost/fixtures/harness';
 import { afterEach, describe, expect, test } from 'vitest';
 import { statFile } from './folder.js';

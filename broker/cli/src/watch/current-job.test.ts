@@ -4,7 +4,7 @@
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileMark, jobFile, openOrders } from '@reelhost/daemon/contracts/local-run';
+import { fileMark, jobFile, openOrders } from '@reelhost/daemon/encodes/local-run';
 import { BrokerError } from '@reelhost/sdk';
 import { expect, it } from 'vitest';
 import { dir } from '../../tests/host.js';

@@ -10,8 +10,8 @@
  * - a job submitted by a release before 0.12.0, if that watch stopped before it saw the outcome
  */
 
-import { readOutputMarks } from '@reelhost/daemon/contracts/output-marks';
-import { WatchedJob } from '@reelhost/daemon/contracts/watched-job';
+import { readOutputMarks } from '@reelhost/daemon/encodes/output-marks';
+import { WatchedJob } from '@reelhost/daemon/tasks/watched-job';
 import type { BrokerClient, JobHandle } from '@reelhost/sdk';
 import { codeOf, inspect } from '../client/connect/connection.js';
 import { isAwaited, setAwaited } from '../client/state-dir/awaited-jobs.js';

@@ -1,9 +1,9 @@
 /** Builds and submits the job for a watched file: an ffmpeg job, or a job of any task. */
 
 import { basename, dirname, join } from 'node:path';
-import { TOKEN_FILE_VARIABLE } from '@reelhost/daemon/contracts/offers';
 import { makeFolder } from '@reelhost/daemon/fs/durable-names';
 import { unmountedReason } from '@reelhost/daemon/platform/mount-points';
+import { TOKEN_FILE_VARIABLE } from '@reelhost/daemon/tasks/offers';
 import { bytesOf, fitStem } from '@reelhost/media/internal';
 import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';

@@ -6,7 +6,7 @@
 import { type BigIntStats, type Dirent, lstatSync, readdirSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
-import { markOf } from '@reelhost/daemon/contracts/local-run';
+import { markOf } from '@reelhost/daemon/encodes/local-run';
 import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { nameMatcher } from '../core/name-patterns.js';
 import { hasExtension, isDerived, isHousekeeping, isMedia, isSidecar, stemOf, whyNotEncoded } from './file-kinds.js';

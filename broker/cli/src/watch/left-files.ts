@@ -6,7 +6,7 @@
  * files whose jobs have completed meanwhile.
  */
 import { statSync } from 'node:fs';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run-task';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run-task';
 import { liesOnMount } from '@reelhost/daemon/platform/mounts';
 import { codeOf, inspect } from '../client/connect/connection.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';

@@ -5,8 +5,8 @@
  */
 
 import { dirname } from 'node:path';
-import type { KnownResults } from '@reelhost/daemon/contracts/watched-job';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import type { KnownResults } from '@reelhost/daemon/tasks/watched-job';
 import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { StateFile } from './state-file.js';

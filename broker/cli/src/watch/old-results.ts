@@ -6,7 +6,7 @@
  * record moves into `Memo.displaces` when the job is submitted, because the task may remove its file.
  */
 import { join } from 'node:path';
-import { WatchedJob } from '@reelhost/daemon/contracts/watched-job';
+import { WatchedJob } from '@reelhost/daemon/tasks/watched-job';
 import { runningHost } from '../config/paths.js';
 import { isMedia } from './file-kinds.js';
 import { missingFiles, statFile, type WatchedFile } from './folder.js';

@@ -2,7 +2,7 @@
 import fs, { linkSync, rmSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
-import { fileMark } from '@reelhost/daemon/contracts/local-run';
+import { fileMark } from '@reelhost/daemon/encodes/local-run';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
 import { fingerprintsAfter } from './result-fingerprints.js';

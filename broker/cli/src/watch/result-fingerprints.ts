@@ -4,8 +4,8 @@
  */
 import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { fileMark } from '@reelhost/daemon/contracts/local-run';
-import { readOutputMarks } from '@reelhost/daemon/contracts/output-marks';
+import { fileMark } from '@reelhost/daemon/encodes/local-run';
+import { readOutputMarks } from '@reelhost/daemon/encodes/output-marks';
 import { isBackup } from '@reelhost/daemon/fs/backups';
 import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { isPlaylist } from '@reelhost/daemon/fs/playlist-file';

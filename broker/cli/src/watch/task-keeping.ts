@@ -9,11 +9,11 @@
 import { statSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
-import { type KeepOrder, type KeepReport, WatchedJob } from '@reelhost/daemon/contracts/watched-job';
 import { keptParentOf } from '@reelhost/daemon/fs/kept-folder';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { fewNames, keptResultsText, shownCopy } from '@reelhost/daemon/kept/kept-copies';
 import { copyBeforeJob, settleCopies } from '@reelhost/daemon/kept/task-copies';
+import { type KeepOrder, type KeepReport, WatchedJob } from '@reelhost/daemon/tasks/watched-job';
 import type { BrokerClient } from '@reelhost/sdk';
 import { inspect } from '../client/connect/connection.js';
 import { findEntries } from '../client/jobs/history.js';

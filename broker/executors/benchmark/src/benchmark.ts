@@ -5,7 +5,7 @@
 
 import { statusOf } from '@reelhost/containers/engine';
 import type { ContainerPlan } from '@reelhost/containers/hardening';
-import { type BenchmarkIteration, type BenchmarkResult, RUNNING_STAGE } from '@reelhost/daemon/contracts/benchmark';
+import { type BenchmarkIteration, type BenchmarkResult, RUNNING_STAGE } from '@reelhost/daemon/tasks/benchmark';
 import { awakeClock } from '@reelhost/protocol/internal';
 import type { TaskContext } from '@reelhost/sdk';
 import type { ReadyHost } from './container-host.js';

@@ -1,6 +1,6 @@
 /** Checks for `reelhost doctor` whether this host can run benchmarks. */
 import { Removals } from '@reelhost/containers/removals';
-import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/host/host-check';
 import { createLog } from '@reelhost/daemon/log/daemon-log';
 import { findHost } from './find-host.js';
 import type { Options } from './options.js';

@@ -11,7 +11,7 @@ import { type ContainerEnd, containerName, runAndKeep } from '@reelhost/containe
 import { refused } from '@reelhost/containers/engine';
 import type { ContainerPlan } from '@reelhost/containers/hardening';
 import { OutputEnds } from '@reelhost/containers/output-ends';
-import type { BenchmarkIteration } from '@reelhost/daemon/contracts/benchmark';
+import type { BenchmarkIteration } from '@reelhost/daemon/tasks/benchmark';
 import { awakeClock } from '@reelhost/protocol/internal';
 import { TaskError } from '@reelhost/sdk';
 import type { ReadyHost } from './container-host.js';

@@ -1,5 +1,5 @@
 /** Reads a job, and decides whether this host may and can run it. */
-import type { BenchmarkArgs } from '@reelhost/daemon/contracts/benchmark';
+import type { BenchmarkArgs } from '@reelhost/daemon/tasks/benchmark';
 import { TaskError } from '@reelhost/sdk';
 import { parseArgs } from '@reelhost/session-ops/ops/op';
 import { z } from 'zod';

@@ -1,5 +1,5 @@
-/** Starts the benchmark executor. `@reelhost/daemon/contracts/benchmark` describes its tasks. */
-import type { CheckResult } from '@reelhost/daemon/contracts/host-check';
+/** Starts the benchmark executor. `@reelhost/daemon/tasks/benchmark` describes its tasks. */
+import type { CheckResult } from '@reelhost/daemon/host/host-check';
 import { runExecutor } from '@reelhost/session-ops/executor-shell';
 import { describeOptions, readOptions } from '@reelhost/session-ops/options';
 import { OPTIONS, type Options } from './options.js';

@@ -8,12 +8,12 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { refused } from '@reelhost/containers/engine';
-import { BENCHMARK_TASK, type BenchmarkResult, PREPARE_TASK } from '@reelhost/daemon/contracts/benchmark';
-import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/contracts/executor-fault';
+import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/host/executor-fault';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { ExitCode } from '@reelhost/daemon/process/exit-codes';
 import { ownVersion } from '@reelhost/daemon/process/own-version';
 import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
+import { BENCHMARK_TASK, type BenchmarkResult, PREPARE_TASK } from '@reelhost/daemon/tasks/benchmark';
 import { createExecutor, type JsonObject, type TaskContext, TaskError, type TaskHandler } from '@reelhost/sdk';
 import { prepare, runBenchmark } from './benchmark.js';
 import { HostWatch, type ReadyHost } from './container-host.js';

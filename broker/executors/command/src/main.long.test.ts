@@ -1,7 +1,7 @@
 /** The command executor as a process, with the real broker. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { writeHostFile } from '@reelhost/daemon/contracts/host-files';
+import { writeHostFile } from '@reelhost/daemon/host/host-files';
 import { processTable } from '@reelhost/daemon/platform/processes';
 import { BrokerHome, Scope, spawnReelhost } from '@reelhost/fixtures/harness';
 import { BrokerClient } from '@reelhost/sdk';

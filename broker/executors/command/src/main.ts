@@ -2,12 +2,12 @@
  * Implements `reelhost executor command`. It serves one program as a task, or under `reelhost up` all the host's tasks.
  */
 import { getPriority, setPriority } from 'node:os';
-import type { CheckResult } from '@reelhost/daemon/contracts/host-check';
-import { FLEET_FLAGS } from '@reelhost/daemon/contracts/offers';
-import { SHARED_FLAG } from '@reelhost/daemon/contracts/task-process';
+import type { CheckResult } from '@reelhost/daemon/host/host-check';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { NICENESS } from '@reelhost/daemon/platform/niceness';
 import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
+import { FLEET_FLAGS } from '@reelhost/daemon/tasks/offers';
+import { SHARED_FLAG } from '@reelhost/daemon/tasks/task-process';
 import { runExecutor } from '@reelhost/session-ops/executor-shell';
 import { type Invocation, readInvocation, USAGE } from './task/options.js';
 import { serveShared } from './task/shared-tasks.js';

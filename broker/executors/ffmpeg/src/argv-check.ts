@@ -6,7 +6,7 @@
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
-import { listPins } from '@reelhost/daemon/contracts/pins';
+import { listPins } from '@reelhost/daemon/cache/pins';
 import { usageText } from '@reelhost/daemon/process/usage-text';
 import { Command, CommanderError, Option } from 'commander';
 import { judgeArgv } from './argv-judge.js';

@@ -1,6 +1,7 @@
 /** Checks for `reelhost doctor` which GPU encoders work, and whether the sandbox is why the others fail. */
-import { type CheckResult, pass, skip, warn } from '@reelhost/daemon/contracts/host-check';
-import { passedVariables } from '@reelhost/daemon/contracts/run-variables';
+
+import { passedVariables } from '@reelhost/daemon/encodes/run-variables';
+import { type CheckResult, pass, skip, warn } from '@reelhost/daemon/host/host-check';
 import { GPU_KINDS, type GpuSettings, gpuKindOf } from './core/gpu.js';
 import { type CapabilityQuestion, trialEncoders, tryEncoder, unconfined } from './probe/capabilities.js';
 import { nodeAdvice } from './probe/gpu-advice.js';

@@ -5,7 +5,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readdirSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { CheckResult } from '@reelhost/daemon/contracts/host-check';
+import type { CheckResult } from '@reelhost/daemon/host/host-check';
 import { reelhostScript, repositoryRoot, requires, Scope } from '@reelhost/fixtures/harness';
 import { afterAll, describe, expect, it } from 'vitest';
 import { AMD, addFile, addGpu, addNvidiaDriver, INTEL, NVIDIA } from './probe/gpu-tree.test-kit.js';

@@ -5,7 +5,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { isAbsolute, join } from 'node:path';
-import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host/host-check';
 import { isWsl } from '@reelhost/daemon/platform/wsl';
 import { ExecutorUnusable } from '@reelhost/session-ops/executor-unusable';
 import { type OptionValues, readOptions, SESSION_OPTIONS, UsageError } from '@reelhost/session-ops/options';

@@ -13,7 +13,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { type FoundFile, fileMark, writeLocalOrder } from '@reelhost/daemon/contracts/local-run';
+import { type FoundFile, fileMark, writeLocalOrder } from '@reelhost/daemon/encodes/local-run';
 import type { JsonObject } from '@reelhost/sdk';
 import type { LocalContext } from '@reelhost/session-ops/serve';
 import { afterAll, beforeAll, expect, it } from 'vitest';

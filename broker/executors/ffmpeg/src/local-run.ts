@@ -2,7 +2,7 @@
  * Runs an ffmpeg command that a local user typed, on that user's own files.
  *
  * Only this task may name files outside a session. It takes the command from the job's order, a file that only this
- * user can write (@reelhost/daemon/contracts/local-run). The job's arguments are never read, because any client of the broker can
+ * user can write (@reelhost/daemon/encodes/local-run). The job's arguments are never read, because any client of the broker can
  * choose them. The ops of sessions cannot reach this code.
  *
  * A job reads its order, waits until its disks respond (job-disks.ts), gives its files safe names (names.ts) and
@@ -14,19 +14,19 @@
 import { existsSync, mkdtempSync, readFileSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { sweepChunks } from '@reelhost/daemon/contracts/kept-chunks';
-import { isStdin, jobFile, readFinished, readLocalOrder } from '@reelhost/daemon/contracts/local-run';
-import { noteOutputMarks } from '@reelhost/daemon/contracts/output-marks';
-import { isRecording, keepRecording, recordingNotice } from '@reelhost/daemon/contracts/recordings';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { sweepChunks } from '@reelhost/daemon/encodes/kept-chunks';
+import { isStdin, jobFile, readFinished, readLocalOrder } from '@reelhost/daemon/encodes/local-run';
+import { noteOutputMarks } from '@reelhost/daemon/encodes/output-marks';
+import { isRecording, keepRecording, recordingNotice } from '@reelhost/daemon/encodes/recordings';
 import {
   abandonWorkFolder,
   noteWorkFolder,
   sweepWorkFolders,
   workFolderName,
-} from '@reelhost/daemon/contracts/work-folders';
+} from '@reelhost/daemon/encodes/work-folders';
 import { removeTree } from '@reelhost/daemon/fs/folder-tree';
 import { flushFileSystems, watchChanges } from '@reelhost/daemon/fs/program-output';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { runScript } from '@reelhost/daemon/platform/fixed-script';
 import { type JsonObject, TaskError } from '@reelhost/sdk';
 import type { OpRun } from '@reelhost/session-ops/ops/op';

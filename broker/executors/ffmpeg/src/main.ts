@@ -3,9 +3,9 @@
  * with the ops `ffmpeg` and `ffprobe`. While ffmpeg or its sandbox cannot start, the tasks are withdrawn.
  */
 
-import { type ExecutorFault, MIN_SANDBOX_VARIABLE } from '@reelhost/daemon/contracts/executor-fault';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run';
-import { ONLY_LOCAL_VARIABLE } from '@reelhost/daemon/contracts/local-run-task';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run';
+import { ONLY_LOCAL_VARIABLE } from '@reelhost/daemon/encodes/local-run-task';
+import { type ExecutorFault, MIN_SANDBOX_VARIABLE } from '@reelhost/daemon/host/executor-fault';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import type { JsonObject } from '@reelhost/sdk';
 import { list } from '@reelhost/session-ops/ops/file-ops';

@@ -9,9 +9,9 @@
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { backoffMs } from '@reelhost/daemon/backoff';
-import { type ExecutorFault, sandboxStrength } from '@reelhost/daemon/contracts/executor-fault';
 import { removeTree } from '@reelhost/daemon/fs/folder-tree';
 import { claimPrivateFolder, hasSpace } from '@reelhost/daemon/fs/temporary-folder';
+import { type ExecutorFault, sandboxStrength } from '@reelhost/daemon/host/executor-fault';
 import { openScratch } from '@reelhost/session-ops/process/scratch';
 import { sandboxAdvice } from './probe/advice.js';
 import { askFfmpeg } from './probe/capabilities.js';

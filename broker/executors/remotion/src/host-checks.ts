@@ -3,7 +3,7 @@
  * configuration names this executor.
  */
 
-import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, fail, pass, warn } from '@reelhost/daemon/host/host-check';
 import { createLog } from '@reelhost/daemon/log/daemon-log';
 import { readOptions, SESSION_OPTIONS } from '@reelhost/session-ops/options';
 import type { Containment } from './box/box.js';

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
-import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
+import { SourceCacheFolder } from '@reelhost/daemon/cache/source-cache';
 import { requires, Scope, spawnReelhost, until } from '@reelhost/fixtures/harness';
 import { BrokerClient } from '@reelhost/sdk';
 import { afterAll, expect, it } from 'vitest';

@@ -6,8 +6,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { backoffMs } from '@reelhost/daemon/backoff';
-import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/contracts/executor-fault';
-import { RETRY_FAULTS_VARIABLE, type RetriedFault } from '@reelhost/daemon/contracts/fault-retry';
+import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/host/executor-fault';
+import { RETRY_FAULTS_VARIABLE, type RetriedFault } from '@reelhost/daemon/host/fault-retry';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
 import type { Executor } from '@reelhost/sdk';

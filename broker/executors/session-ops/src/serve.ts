@@ -10,10 +10,10 @@
  * process. It is reported as a fault (see `ExecutorFault`), and the setup is retried.
  */
 
-import type { ExecutorFault } from '@reelhost/daemon/contracts/executor-fault';
-import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { SourceCacheFolder } from '@reelhost/daemon/cache/source-cache';
 import { removeTree } from '@reelhost/daemon/fs/folder-tree';
+import type { ExecutorFault } from '@reelhost/daemon/host/executor-fault';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { ownVersion } from '@reelhost/daemon/process/own-version';
 import { createExecutor, type JsonObject, type TaskContext, type TaskDefinition, TaskError } from '@reelhost/sdk';

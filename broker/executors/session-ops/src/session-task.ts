@@ -5,7 +5,7 @@
  */
 
 import { basename } from 'node:path';
-import { listPins, releaseUnusedPins } from '@reelhost/daemon/contracts/pins';
+import { listPins, releaseUnusedPins } from '@reelhost/daemon/cache/pins';
 import { flushTree, watchChanges } from '@reelhost/daemon/fs/program-output';
 import { fullDiskCode } from '@reelhost/protocol/internal';
 import { type JsonValue, readSessionOrder, TaskError } from '@reelhost/sdk';

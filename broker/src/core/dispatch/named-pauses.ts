@@ -4,7 +4,7 @@
  * A pause lets the running jobs of its own target finish, with their steps, their parts and the jobs that they wait
  * for. It makes no exception for any other running job, or a busy script could use a paused executor for ever.
  */
-import { type PauseTarget, pausesExecutor } from '@reelhost/daemon/contracts/pause-target';
+import { type PauseTarget, pausesExecutor } from '@reelhost/daemon/pauses/pause-target';
 import { wholeOfQueue } from '@reelhost/protocol';
 import { isRemoteWork, type StatsView } from '@reelhost/protocol/internal';
 import { executionOf } from '../jobs/executions.js';

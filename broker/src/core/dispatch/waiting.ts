@@ -1,6 +1,6 @@
 /** Explains why a job waits, and who holds or wants each resource. Changes nothing. */
 
-import { labelOf, type PauseTarget } from '@reelhost/daemon/contracts/pause-target';
+import { labelOf, type PauseTarget } from '@reelhost/daemon/pauses/pause-target';
 import { type DemandView, type ResourcesView, usesFault, type WaitingView, wholeOfQueue } from '@reelhost/protocol';
 import { opOf } from '../jobs/job-contents.js';
 import { isBehind } from '../jobs/pacing.js';

@@ -3,8 +3,8 @@
  * no process, so its tasks come from the journal. They are recorded at every registration, because the owner may pause
  * an executor while the host is down.
  */
-import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/contracts/executor-fault';
-import { pausesExecutor, withoutProcessNumber } from '@reelhost/daemon/contracts/pause-target';
+import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/host/executor-fault';
+import { pausesExecutor, withoutProcessNumber } from '@reelhost/daemon/pauses/pause-target';
 import { attributesShowFault } from '@reelhost/protocol/internal';
 import type { Policy } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';

@@ -10,7 +10,7 @@
  *
  * The resources are never freed before step 4, not even by a timer, a lost connection or a restart of the broker.
  */
-import { withoutProcessNumber } from '@reelhost/daemon/contracts/pause-target';
+import { withoutProcessNumber } from '@reelhost/daemon/pauses/pause-target';
 import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
 import { type Needs, NO_RULES, type Rules } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';

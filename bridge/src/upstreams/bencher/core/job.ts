@@ -4,7 +4,7 @@
  * existing broker job. It never enqueues that job again, so the benchmark cannot run twice.
  */
 import type { ClaimedJob, Terminal } from '@reelhost/bencher-protocol';
-import { RUNNING_STAGE } from '@reelhost/daemon/contracts/benchmark';
+import { RUNNING_STAGE } from '@reelhost/daemon/tasks/benchmark';
 import type { OpOutcome } from '../../../core/work.js';
 import { send } from './connection.js';
 import { addToOutbox } from './outbox.js';

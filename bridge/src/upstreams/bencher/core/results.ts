@@ -3,7 +3,7 @@
  * truncated benchmark results, because the server would record only some of the metrics and still report success.
  */
 import { type ClaimedJob, type Iteration, messageBytes, type Terminal } from '@reelhost/bencher-protocol';
-import type { BenchmarkIteration, BenchmarkResult } from '@reelhost/daemon/contracts/benchmark';
+import type { BenchmarkIteration, BenchmarkResult } from '@reelhost/daemon/tasks/benchmark';
 import type { Measures } from './state.js';
 import { imageNameOf } from './tasks.js';
 

@@ -1,5 +1,5 @@
 /** Builds the status for `bencher.status.json`. Keep the values of its `state` stable: other programs read them. */
-import type { BridgeJob } from '@reelhost/daemon/contracts/host-files';
+import type { BridgeJob } from '@reelhost/daemon/host/host-files';
 import type { StatusView } from '../../../core/upstream.js';
 import { REFUSAL_FIX } from './connection.js';
 import { isDelivering } from './outbox.js';

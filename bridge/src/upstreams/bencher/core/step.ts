@@ -3,7 +3,7 @@
  * sends the due messages and dials, in that order.
  */
 import { readServerMessage } from '@reelhost/bencher-protocol';
-import { BENCHMARK_TASK } from '@reelhost/daemon/contracts/benchmark';
+import { BENCHMARK_TASK } from '@reelhost/daemon/tasks/benchmark';
 import type { LinkEvent } from '../../../core/link.js';
 import { trackHost } from '../../../core/step-context.js';
 import type { UpstreamInput, UpstreamStep } from '../../../core/upstream.js';

@@ -1,6 +1,6 @@
 /** Translates a claimed job into its two broker jobs: the image pull, then the benchmark. */
 import type { ClaimedJob } from '@reelhost/bencher-protocol';
-import { BENCHMARK_TASK, type BenchmarkArgs, PREPARE_TASK, pullIdOf } from '@reelhost/daemon/contracts/benchmark';
+import { BENCHMARK_TASK, type BenchmarkArgs, PREPARE_TASK, pullIdOf } from '@reelhost/daemon/tasks/benchmark';
 import type { TaskRequest } from '../../../core/work.js';
 import type { Job } from './state.js';
 

@@ -1,7 +1,7 @@
 /**
  * Runs the runner's core against the fake server on a simulated clock, with a network and a broker that tests control.
  */
-import { BENCHMARK_TASK } from '@reelhost/daemon/contracts/benchmark';
+import { BENCHMARK_TASK } from '@reelhost/daemon/tasks/benchmark';
 import { jobPayload, ServerModel } from '@reelhost/fixtures/bencher';
 import { restore, SHORT_POLL_SEC, statusOf, step } from './index.js';
 

@@ -1,4 +1,4 @@
-import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/contracts/executor-fault';
+import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/host/executor-fault';
 import { expect, it } from 'vitest';
 import { media, Rig } from './rig.test-kit.js';
 

@@ -2,7 +2,7 @@
  * Tracks the executors on standby. The host keeps offering their job types to the gateway, and a job that needs one
  * waits for it to start.
  */
-import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/contracts/executor-fault';
+import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/host/executor-fault';
 import { jobTypeOfTask } from '@reelhost/protocol';
 import type { RegisteredRuntime } from '../../../core/work.js';
 

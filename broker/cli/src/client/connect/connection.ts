@@ -1,6 +1,6 @@
 /** Connects a command to a broker, and reads the broker's state. */
 
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { INSPECT_READERS, type InspectReplies } from '@reelhost/protocol/internal';
 import { BrokerClient, BrokerError, type ClientOptions, type InspectQuery } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../../exit-codes.js';

@@ -6,7 +6,7 @@ import { X509Certificate } from 'node:crypto';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest, type RequestOptions } from 'node:https';
 import { type DetailedPeerCertificate, TLSSocket } from 'node:tls';
-import { type CheckResult, fail } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, fail } from '@reelhost/daemon/host/host-check';
 import { trusting } from '@reelhost/daemon/net/extra-ca';
 import { DIAL_OPTIONS } from '@reelhost/daemon/net/network-limits';
 import { routeTo } from '@reelhost/daemon/net/proxy-choice';

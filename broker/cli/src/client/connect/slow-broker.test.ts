@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { ScriptedBroker } from '@reelhost/conformance';
-import { HOST_FILES } from '@reelhost/daemon/contracts/host-files';
+import { HOST_FILES } from '@reelhost/daemon/host/host-files';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { watchSilence } from '../../up/components/silence-watch.js';

@@ -1,6 +1,6 @@
 /** Asks the broker over its socket what it is doing. By default, each reply may take one second. */
 import { existsSync } from 'node:fs';
-import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/contracts/executor-fault';
+import { EXECUTOR_FAULT_TASK, type ExecutorFault } from '@reelhost/daemon/host/executor-fault';
 import type { RuntimeView, StatsView } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { textOf } from '../../core/json-fields.js';

@@ -1,5 +1,5 @@
 /** Collects the gateway outages that running jobs report, with one entry for each gateway. */
-import { type GatewayOutage, outageIn } from '@reelhost/daemon/contracts/gateway-outage';
+import { type GatewayOutage, outageIn } from '@reelhost/daemon/gateway/gateway-outage';
 import { formatMoment } from '../../terminal/amounts.js';
 import { plain } from '../../terminal/terminal.js';
 import type { Broker } from '../connect/connection.js';

@@ -1,6 +1,6 @@
 /** Derives problems and warnings about a host's components from the status file of `reelhost up`. */
 
-import { type PauseTarget, pausesExecutor } from '@reelhost/daemon/contracts/pause-target';
+import { type PauseTarget, pausesExecutor } from '@reelhost/daemon/pauses/pause-target';
 import { shellWord } from '@reelhost/protocol/internal';
 import { type ConfigSource, hasChanged } from '../../config/config-source.js';
 import { formatDuration } from '../../terminal/amounts.js';

@@ -3,8 +3,8 @@
  * the executor is asked to test ffmpeg again.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/contracts/executor-fault';
-import type { RetriedFault } from '@reelhost/daemon/contracts/fault-retry';
+import { EXECUTOR_FAULT_TASK } from '@reelhost/daemon/host/executor-fault';
+import type { RetriedFault } from '@reelhost/daemon/host/fault-retry';
 import type { RuntimeView } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { textOf } from '../../core/json-fields.js';

@@ -6,10 +6,10 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run';
-import { NO_JOB_MARKER } from '@reelhost/daemon/contracts/no-job-marker';
-import { readGate } from '@reelhost/daemon/contracts/work-gate';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run';
 import { takeStateFolder } from '@reelhost/daemon/fs/private-folder';
+import { NO_JOB_MARKER } from '@reelhost/daemon/host/no-job-marker';
+import { readGate } from '@reelhost/daemon/pauses/work-gate';
 import { processMark } from '@reelhost/daemon/platform/processes';
 import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import type { BrokerClient, ClientOptions } from '@reelhost/sdk';

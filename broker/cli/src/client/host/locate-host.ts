@@ -2,7 +2,7 @@
  * Finds the state directory of the broker that a command talks to, because that host's pause and status files are
  * there.
  */
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { notedSocket, type PathOptions, runningHost } from '../../config/paths.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../health/broker-status.js';

@@ -17,8 +17,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { HOST_FILES } from '@reelhost/daemon/contracts/host-files';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
+import { HOST_FILES } from '@reelhost/daemon/host/host-files';
 import { processMark } from '@reelhost/daemon/platform/processes';
 import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import { hasChanged } from '../../config/config-source.js';

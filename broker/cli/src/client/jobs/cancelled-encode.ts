@@ -3,7 +3,7 @@
  * for its next start.
  */
 import { randomBytes } from 'node:crypto';
-import { LOCAL_RUN_TASK, readLocalOrder, writeLocalOrder } from '@reelhost/daemon/contracts/local-run';
+import { LOCAL_RUN_TASK, readLocalOrder, writeLocalOrder } from '@reelhost/daemon/encodes/local-run';
 import { type BrokerClient, partsQueue } from '@reelhost/sdk';
 
 /** With the broker's backoff, these retries cover about an hour in which the gateway is unavailable. */

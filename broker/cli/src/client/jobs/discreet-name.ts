@@ -1,7 +1,7 @@
 /** Names a job for a notification or a script's log. The name omits arguments, because they may be secrets. */
-import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run-task';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { isCommandTask } from '@reelhost/daemon/commands/command-order';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run-task';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { redactLine } from '@reelhost/sdk';
 import { commandName, encodeName } from '../../core/notices.js';
 import type { Broker } from '../connect/connection.js';

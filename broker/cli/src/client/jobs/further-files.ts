@@ -1,5 +1,5 @@
 /** Warns that a filter cannot select the files of a watch that have no job yet. */
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { DEFAULT_QUEUE } from '../../core/queue-name.js';
 import { count } from '../../terminal/amounts.js';
 import { plain } from '../../terminal/terminal.js';

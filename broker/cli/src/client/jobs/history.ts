@@ -6,8 +6,8 @@
  * lists, so one request yields many entries.
  */
 
-import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run-task';
+import { isCommandTask } from '@reelhost/daemon/commands/command-order';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run-task';
 import { wholeOfQueue } from '@reelhost/protocol';
 import {
   isBencherJob,

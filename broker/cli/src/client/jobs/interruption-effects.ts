@@ -2,8 +2,8 @@
  * Describes the consequences for a gateway's jobs when the owner pauses or stops the host, from the facts that the
  * bridge records.
  */
-import type { BridgeJob } from '@reelhost/daemon/contracts/host-files';
-import { isPausedNow, type WorkGate } from '@reelhost/daemon/contracts/work-gate';
+import type { BridgeJob } from '@reelhost/daemon/host/host-files';
+import { isPausedNow, type WorkGate } from '@reelhost/daemon/pauses/work-gate';
 import { count, formatMoment } from '../../terminal/amounts.js';
 
 /** Three of the reasons that the bridge records when it closes the session of a gateway's job early. */

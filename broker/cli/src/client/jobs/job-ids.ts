@@ -1,5 +1,5 @@
 /** Finds jobs by the ids that a user types. */
-import { pullIdOf } from '@reelhost/daemon/contracts/benchmark';
+import { pullIdOf } from '@reelhost/daemon/tasks/benchmark';
 import type { BrokerClient } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { findEntries, inBatches, type JobEntry } from './history.js';

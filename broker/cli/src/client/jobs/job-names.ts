@@ -1,5 +1,5 @@
 /** Formats a job's name for `jobs`, `status` and `top`. */
-import { hasCommandOrder, readOrderedEnvironment } from '@reelhost/daemon/contracts/command-order';
+import { hasCommandOrder, readOrderedEnvironment } from '@reelhost/daemon/commands/command-order';
 import { plain } from '../../terminal/terminal.js';
 import type { JobEntry } from './history.js';
 

@@ -1,5 +1,5 @@
 /** Decides which jobs `--find` selects. It searches only the name, because an id or an error would match by chance. */
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { plain } from '../../terminal/terminal.js';
 import type { Broker } from '../connect/connection.js';
 import type { JobEntry } from './history.js';

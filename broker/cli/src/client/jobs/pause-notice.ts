@@ -1,7 +1,8 @@
 /** Notifies the submitter of jobs that a named pause holds back. */
-import { readNamedPauses } from '@reelhost/daemon/contracts/named-pauses';
-import { pausesExecutor } from '@reelhost/daemon/contracts/pause-target';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
+import { readNamedPauses } from '@reelhost/daemon/pauses/named-pauses';
+import { pausesExecutor } from '@reelhost/daemon/pauses/pause-target';
 import { DEFAULT_QUEUE } from '../../core/queue-name.js';
 import { printNotice } from '../../terminal/terminal.js';
 import { type Broker, inspect } from '../connect/connection.js';

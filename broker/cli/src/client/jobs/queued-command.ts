@@ -1,8 +1,8 @@
 /**
  * Reads the command of a `submit -- COMMAND` job. The command is in a private file, so only the host's owner sees it.
  */
-import { isCommandTask, type OrderedCommand, readOrderedCommand } from '@reelhost/daemon/contracts/command-order';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { isCommandTask, type OrderedCommand, readOrderedCommand } from '@reelhost/daemon/commands/command-order';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { commandLine, type JobView } from '@reelhost/protocol/internal';
 import type { Broker } from '../connect/connection.js';
 

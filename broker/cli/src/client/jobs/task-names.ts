@@ -1,6 +1,6 @@
 /** Turns the names that a user gives to `--task` into task keys. */
-import { COMMAND_TASKS } from '@reelhost/daemon/contracts/command-order';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run-task';
+import { COMMAND_TASKS } from '@reelhost/daemon/commands/command-order';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run-task';
 import { nearest } from '@reelhost/daemon/nearest';
 import { jobTypeOfTask } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../../exit-codes.js';

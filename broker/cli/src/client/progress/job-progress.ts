@@ -1,6 +1,6 @@
 /** Follows a job's progress and waits for a cancelled job to stop, for `run`, `submit`, `wait` and `watch`. */
 import { setTimeout as wait } from 'node:timers/promises';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { SAVE_MS } from '@reelhost/protocol/internal';
 import type { BrokerClient, JobHandle, ProgressReport } from '@reelhost/sdk';
 import { inspect } from '../connect/connection.js';

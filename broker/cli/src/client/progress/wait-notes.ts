@@ -1,7 +1,7 @@
 /** Notifies a waiting user why a job has not started, and when its gateway becomes unavailable or returns. */
 
-import { lastAnswerOf } from '@reelhost/daemon/contracts/gateway-contact';
-import type { GatewayOutage } from '@reelhost/daemon/contracts/gateway-outage';
+import { lastAnswerOf } from '@reelhost/daemon/gateway/gateway-contact';
+import type { GatewayOutage } from '@reelhost/daemon/gateway/gateway-outage';
 import type { BrokerClient } from '@reelhost/sdk';
 import type { ProgressLine } from '../../terminal/progress-line.js';
 import { FOR_GATEWAY } from '../../terminal/progress-text.js';

@@ -1,7 +1,7 @@
 /** Marks the jobs whose outcome a watch has not recorded yet, so that `clean` keeps them. A marker is an empty file. */
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { awaitedMarker } from '@reelhost/daemon/contracts/output-marks';
+import { awaitedMarker } from '@reelhost/daemon/encodes/output-marks';
 
 export function setAwaited(stateDir: string, jobId: string, awaited: boolean): void {
   const file = awaitedMarker(stateDir, jobId);

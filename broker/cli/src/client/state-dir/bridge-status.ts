@@ -12,7 +12,7 @@ import {
   type ModelRelayView,
   readHostFile,
   statusSocketOf,
-} from '@reelhost/daemon/contracts/host-files';
+} from '@reelhost/daemon/host/host-files';
 import { isEarlierBoot } from '@reelhost/daemon/platform/boot';
 import { isProcessAlive } from '@reelhost/daemon/platform/processes';
 import { isFields, listOf, numberOf, textOf } from '../../core/json-fields.js';

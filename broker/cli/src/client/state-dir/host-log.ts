@@ -10,8 +10,8 @@ import { closeSync, fstatSync, openSync, readdirSync, rmSync, writeSync } from '
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { HOST_FILES } from '@reelhost/daemon/contracts/host-files';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { HOST_FILES } from '@reelhost/daemon/host/host-files';
 import { safeLine } from '@reelhost/daemon/log/log-output';
 
 /** Writes one event with its fields. */

@@ -1,6 +1,6 @@
 /** Describes the pauses of tasks, executors and queues. */
-import { type NamedPause, readNamedPauses } from '@reelhost/daemon/contracts/named-pauses';
-import { labelOf, type PauseTarget, pausesExecutor } from '@reelhost/daemon/contracts/pause-target';
+import { type NamedPause, readNamedPauses } from '@reelhost/daemon/pauses/named-pauses';
+import { labelOf, type PauseTarget, pausesExecutor } from '@reelhost/daemon/pauses/pause-target';
 import { shellWord } from '@reelhost/protocol/internal';
 import { formatMoment } from '../../terminal/amounts.js';
 import { plain } from '../../terminal/terminal.js';

@@ -2,8 +2,8 @@
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { writeHostFile } from '@reelhost/daemon/contracts/host-files';
-import { readGuest } from '@reelhost/daemon/contracts/work-gate';
+import { writeHostFile } from '@reelhost/daemon/host/host-files';
+import { readGuest } from '@reelhost/daemon/pauses/work-gate';
 import { processMark } from '@reelhost/daemon/platform/processes';
 import { requires, Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, test } from 'vitest';

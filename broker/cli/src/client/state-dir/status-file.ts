@@ -4,7 +4,7 @@
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { HOST_FILES, readHostFile, writeHostFile } from '@reelhost/daemon/contracts/host-files';
+import { HOST_FILES, readHostFile, writeHostFile } from '@reelhost/daemon/host/host-files';
 import { isEarlierBoot } from '@reelhost/daemon/platform/boot';
 import { hasProcessEnded, processMark } from '@reelhost/daemon/platform/processes';
 import type { BencherConfig } from '../../config/bencher-table.js';

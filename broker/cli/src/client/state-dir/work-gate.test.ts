@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { readHostFile } from '@reelhost/daemon/contracts/host-files';
-import { readGate } from '@reelhost/daemon/contracts/work-gate';
+import { readHostFile } from '@reelhost/daemon/host/host-files';
+import { readGate } from '@reelhost/daemon/pauses/work-gate';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { LEAVE_NOTE, writePause } from './work-gate.js';
 

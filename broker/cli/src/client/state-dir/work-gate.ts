@@ -1,7 +1,7 @@
 /** Describes the work gate, which says whether the host may take work. Only this module writes the owner's pause. */
-import { type BridgeControlFile, readHostFile, writeHostFile } from '@reelhost/daemon/contracts/host-files';
-import { pauseEndIn } from '@reelhost/daemon/contracts/pause-end';
-import { readGate, type WorkGate } from '@reelhost/daemon/contracts/work-gate';
+import { type BridgeControlFile, readHostFile, writeHostFile } from '@reelhost/daemon/host/host-files';
+import { pauseEndIn } from '@reelhost/daemon/pauses/pause-end';
+import { readGate, type WorkGate } from '@reelhost/daemon/pauses/work-gate';
 import { formatMoment } from '../../terminal/amounts.js';
 
 /** The note on the pause that `reelhost leave` sets while it drains. It distinguishes that pause from the owner's. */

@@ -2,8 +2,8 @@
  * Describes how a requested step differs from its earlier successful run. The broker compares only a hash and cannot
  * name the difference, so this module reads the earlier run's order or arguments.
  */
-import { isCommandTask, readOrderedCommand } from '@reelhost/daemon/contracts/command-order';
-import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/contracts/local-run';
+import { isCommandTask, readOrderedCommand } from '@reelhost/daemon/commands/command-order';
+import { LOCAL_RUN_TASK, readLocalOrder } from '@reelhost/daemon/encodes/local-run';
 import type { BrokerClient } from '@reelhost/sdk';
 import { fieldsOf } from '../../core/json-fields.js';
 import { inspect, requireStateDir } from '../connect/connection.js';

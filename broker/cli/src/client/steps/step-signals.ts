@@ -7,7 +7,7 @@
  * the script would go on, or exit without its trap. The broker handles the command's death.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { endingSince } from '@reelhost/daemon/output/ending-marker';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { type BrokerClient, BrokerError, type JobHandle, type JobOutcome } from '@reelhost/sdk';

@@ -3,7 +3,7 @@
  * warnings too, but the script may hide its standard error.
  */
 
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { readJobWarnings } from '@reelhost/daemon/output/warnings';
 import { MAX_WATCHED_JOBS } from '@reelhost/protocol';

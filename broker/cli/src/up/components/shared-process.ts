@@ -7,10 +7,10 @@
  * a task with a higher priority.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { SHARED_FLAG, type TaskNews, type TaskOrder } from '@reelhost/daemon/contracts/task-process';
 import { niced } from '@reelhost/daemon/platform/nice';
 import { NICENESS } from '@reelhost/daemon/platform/niceness';
 import { ownNode } from '@reelhost/daemon/platform/own-node';
+import { SHARED_FLAG, type TaskNews, type TaskOrder } from '@reelhost/daemon/tasks/task-process';
 import { COMMAND_FILE } from '../../command-file.js';
 import { PARENT_PIPE_VARIABLE } from '../../config/parent-pipe.js';
 import type { PartPlan } from '../../config/part.js';

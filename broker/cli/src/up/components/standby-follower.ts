@@ -1,5 +1,5 @@
 /** Carries out what the broker has decided about standby and about the holds of resident executors. */
-import { MIN_SANDBOX_VARIABLE } from '@reelhost/daemon/contracts/executor-fault';
+import { MIN_SANDBOX_VARIABLE } from '@reelhost/daemon/host/executor-fault';
 import { pausedExecutorTest } from '../../client/state-dir/named-pauses.js';
 import { offersOf } from '../plan/executor-plan.js';
 import type { HostPlan } from '../plan/host-plan.js';

@@ -5,8 +5,8 @@
 
 import { setTimeout as wait } from 'node:timers/promises';
 import { backoffMs } from '@reelhost/daemon/backoff';
-import { sandboxStrength } from '@reelhost/daemon/contracts/executor-fault';
-import { type Offer, offerStates } from '@reelhost/daemon/contracts/offers';
+import { sandboxStrength } from '@reelhost/daemon/host/executor-fault';
+import { type Offer, offerStates } from '@reelhost/daemon/tasks/offers';
 import { OFFERS_TASK, type RuntimeView, SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
 import type { BrokerClient, RuntimeInfo } from '@reelhost/sdk';
 import { connect, inspect } from '../../client/connect/connection.js';

@@ -7,7 +7,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
-import { RETRY_FAULTS_VARIABLE } from '@reelhost/daemon/contracts/fault-retry';
+import { RETRY_FAULTS_VARIABLE } from '@reelhost/daemon/host/fault-retry';
 import { ownNode } from '@reelhost/daemon/platform/own-node';
 import type { PartPlan, PartView } from '../../config/part.js';
 import { isFolder } from '../../config/paths.js';

@@ -1,16 +1,11 @@
 /**
  * Applies the `[guest]` rules of `reelhost up`. It polls the computer's state every few seconds, and writes the result
- * to `guest.status.json`. Broker, bridges and executors read that through @reelhost/daemon/contracts/work-gate.
+ * to `guest.status.json`. Broker, bridges and executors read that through @reelhost/daemon/pauses/work-gate.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import {
-  type GuestRules,
-  type GuestStatusFile,
-  HOST_FILES,
-  writeHostFile,
-} from '@reelhost/daemon/contracts/host-files';
+import { type GuestRules, type GuestStatusFile, HOST_FILES, writeHostFile } from '@reelhost/daemon/host/host-files';
 import { readBrokerStatus } from '../../client/health/broker-status.js';
 import { isLeased, readBridgeStatus, readLiveBridges } from '../../client/state-dir/bridge-status.js';
 import type { UpLog } from '../../client/state-dir/host-log.js';

@@ -6,7 +6,7 @@
 import { spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { readHostFile } from '@reelhost/daemon/contracts/host-files';
+import { readHostFile } from '@reelhost/daemon/host/host-files';
 import { requires } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { config, dir, isGone, REELHOST, Up } from '../../../tests/host.js';

@@ -1,7 +1,7 @@
 /** Sends the broker of `reelhost up` the policy for sharing the host, and reports the exits of executors. */
 import { join } from 'node:path';
-import { HOST_FILES } from '@reelhost/daemon/contracts/host-files';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
+import { HOST_FILES } from '@reelhost/daemon/host/host-files';
 import type { HostPolicy } from '@reelhost/protocol';
 import { BrokerError } from '@reelhost/sdk';
 import { askBroker } from '../../client/health/broker-status.js';

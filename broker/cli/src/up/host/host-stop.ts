@@ -5,7 +5,7 @@
  * exit code.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import { readClaims } from '@reelhost/daemon/contracts/order-claims';
+import { readClaims } from '@reelhost/daemon/commands/order-claims';
 import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
 import { readBrokerStatus } from '../../client/health/broker-status.js';
 import { awaitedJobs, mayEndWithScript, type Patience } from '../../client/host/patience.js';

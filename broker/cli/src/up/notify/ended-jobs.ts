@@ -1,5 +1,5 @@
 /** Turns the broker's `jobs_ended` into notices. A gateway's job is one session, and so one notice. */
-import { readLocalOrder } from '@reelhost/daemon/contracts/local-run';
+import { readLocalOrder } from '@reelhost/daemon/encodes/local-run';
 import { type EndedJobs, LOCAL_RUN_TASK, PREPARE_TASK } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { requireStateDir } from '../../client/connect/connection.js';

@@ -1,5 +1,5 @@
 /** The slower cases of `[notify] on`: what holds a notice back, and what repeats one. */
-import { HOST_FILES } from '@reelhost/daemon/contracts/host-files';
+import { HOST_FILES } from '@reelhost/daemon/host/host-files';
 import { expect } from 'vitest';
 import { cancelled, notices, submit, table, test } from '../../../tests/notified-owner.js';
 import { eventually } from '../../../tests/owner.js';

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { writeHostFile } from '@reelhost/daemon/contracts/host-files';
+import { writeHostFile } from '@reelhost/daemon/host/host-files';
 import { processMark } from '@reelhost/daemon/platform/processes';
 import { expect, onTestFinished, test } from 'vitest';
 import { runningHost } from '../../config/paths.js';

@@ -7,8 +7,8 @@
 
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { HOST_FILES } from '@reelhost/daemon/contracts/host-files';
 import { LifeLock, LockedError } from '@reelhost/daemon/fs/life-lock';
+import { HOST_FILES } from '@reelhost/daemon/host/host-files';
 import { processMark } from '@reelhost/daemon/platform/processes';
 import { SAVE_MS } from '@reelhost/protocol/internal';
 import { askToStop } from '../../client/host/requests.js';

@@ -4,14 +4,14 @@
  * of environment variables, and those that its configuration block names.
  */
 import { dirname, join } from 'node:path';
-import { COMMAND_TASKS, hasOrdersFolder } from '@reelhost/daemon/contracts/command-order';
-import { placeholdersOf } from '@reelhost/daemon/contracts/command-task';
-import { RETRY_FAULTS_VARIABLE } from '@reelhost/daemon/contracts/fault-retry';
-import { LOCAL_RUN_TASK } from '@reelhost/daemon/contracts/local-run';
-import { ONLY_LOCAL_VARIABLE } from '@reelhost/daemon/contracts/local-run-task';
-import { socketBeside } from '@reelhost/daemon/contracts/login-socket';
-import { FLEET_FLAGS, type Offer, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/contracts/offers';
-import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/contracts/task-sandbox';
+import { COMMAND_TASKS, hasOrdersFolder } from '@reelhost/daemon/commands/command-order';
+import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run';
+import { ONLY_LOCAL_VARIABLE } from '@reelhost/daemon/encodes/local-run-task';
+import { RETRY_FAULTS_VARIABLE } from '@reelhost/daemon/host/fault-retry';
+import { socketBeside } from '@reelhost/daemon/host/login-socket';
+import { placeholdersOf } from '@reelhost/daemon/tasks/command-task';
+import { FLEET_FLAGS, type Offer, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/tasks/offers';
+import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/tasks/task-sandbox';
 import { MAX_SOCKET_PATH_BYTES } from '@reelhost/protocol';
 import { SAVE_MS } from '@reelhost/protocol/internal';
 import { withheldOffersOf } from '../../client/health/withheld-offers.js';

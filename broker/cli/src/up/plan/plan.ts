@@ -4,9 +4,9 @@
  */
 import { hostname } from 'node:os';
 import { basename, join } from 'node:path';
-import { HOST_FILES } from '@reelhost/daemon/contracts/host-files';
-import { LOGIN_SOCKET_VARIABLE } from '@reelhost/daemon/contracts/login-socket';
-import { TOKEN_FILE_VARIABLE } from '@reelhost/daemon/contracts/offers';
+import { HOST_FILES } from '@reelhost/daemon/host/host-files';
+import { LOGIN_SOCKET_VARIABLE } from '@reelhost/daemon/host/login-socket';
+import { TOKEN_FILE_VARIABLE } from '@reelhost/daemon/tasks/offers';
 import { COMMAND_FILE } from '../../command-file.js';
 import { bencherBridgeFlags } from '../../config/bencher-table.js';
 import type { UpConfig } from '../../config/config.js';

@@ -1,6 +1,6 @@
 /** Finds what a `[[task]]` will expect of its jobs once it has finished the running ones and restarted. */
-import { argumentAttributes, sentAttributes } from '@reelhost/daemon/contracts/command-task';
-import { readStdinPlaceholder } from '@reelhost/daemon/contracts/job-placeholders';
+import { argumentAttributes, sentAttributes } from '@reelhost/daemon/tasks/command-task';
+import { readStdinPlaceholder } from '@reelhost/daemon/tasks/job-placeholders';
 import type { UpConfig } from '../../config/config.js';
 
 /** Returns the attributes against which `submit` checks a job. A task that a reload has removed has none. */

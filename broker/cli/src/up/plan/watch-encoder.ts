@@ -1,5 +1,5 @@
 /** Decides whether a host gets an ffmpeg executor that no table names, because a `[[watch]]` encodes. */
-import { ONLY_LOCAL_VARIABLE } from '@reelhost/daemon/contracts/local-run-task';
+import { ONLY_LOCAL_VARIABLE } from '@reelhost/daemon/encodes/local-run-task';
 import type { UpConfig } from '../../config/config.js';
 import { Executor, type ExecutorConfig } from '../../config/work-tables.js';
 

@@ -5,8 +5,8 @@
 
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
-import type { BenchmarkImage } from '@reelhost/daemon/contracts/benchmark';
 import { parseStoreEntry } from '@reelhost/daemon/net/store-rule';
+import type { BenchmarkImage } from '@reelhost/daemon/tasks/benchmark';
 import { shellWord } from '@reelhost/protocol/internal';
 import { TaskError } from '@reelhost/sdk';
 import { asTransferError } from '@reelhost/session-ops/transfer/transfer-error';

@@ -1,7 +1,7 @@
 /** Decides where each input lies relative to the job's other inputs. The copies on a runner get the same layout. */
 import { lstat, realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { isWithin } from '@reelhost/daemon/contracts/task-sandbox';
+import { isWithin } from '@reelhost/daemon/tasks/task-sandbox';
 
 /** A path that the user has named, with its `..` resolved. */
 export interface WrittenPath {

@@ -3,9 +3,9 @@
  * docs/reference/task-sandbox.md.
  */
 import { dirname } from 'node:path';
-import { placeholdersOf } from '@reelhost/daemon/contracts/command-task';
-import { isWithin, type TaskSandbox } from '@reelhost/daemon/contracts/task-sandbox';
 import { runScript } from '@reelhost/daemon/platform/fixed-script';
+import { placeholdersOf } from '@reelhost/daemon/tasks/command-task';
+import { isWithin, type TaskSandbox } from '@reelhost/daemon/tasks/task-sandbox';
 import { TaskError } from '@reelhost/sdk';
 import { outNameOf } from './out-name.js';
 import { type InputPaths, inputPathsOf, pathOf } from './path-arguments.js';

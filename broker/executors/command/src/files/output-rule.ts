@@ -3,7 +3,7 @@
  * `out`. It also decides whether a job warns or fails when its program has written something else.
  */
 import { isUtf8 } from 'node:buffer';
-import { MAX_DEPTH } from '@reelhost/daemon/contracts/pins';
+import { MAX_DEPTH } from '@reelhost/daemon/cache/pins';
 import { type TreeEntry, walkTree } from '@reelhost/daemon/fs/folder-tree';
 import { WARNING_OPENINGS } from '@reelhost/daemon/output/warnings';
 import { TaskError } from '@reelhost/sdk';

@@ -1,6 +1,6 @@
 /** Reads the values of `file`, `out` and the arguments in `inputs`, for a task on a fleet and for one in a sandbox. */
 import { isAbsolute } from 'node:path';
-import { pathArrayOf } from '@reelhost/daemon/contracts/path-array';
+import { pathArrayOf } from '@reelhost/daemon/tasks/path-array';
 import { TaskError } from '@reelhost/sdk';
 
 export interface InputPaths {

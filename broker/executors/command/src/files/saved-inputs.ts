@@ -6,8 +6,8 @@
 import { createHash } from 'node:crypto';
 import { lstat, realpath } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { isWithin } from '@reelhost/daemon/contracts/task-sandbox';
 import { WARNING_OPENINGS } from '@reelhost/daemon/output/warnings';
+import { isWithin } from '@reelhost/daemon/tasks/task-sandbox';
 import { OUTPUT_RECORD, withoutDelivered } from './earlier-outputs.js';
 import type { InputHistory } from './input-history.js';
 import type { FoundFile } from './input-scan.js';

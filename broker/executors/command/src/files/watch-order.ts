@@ -1,6 +1,6 @@
 /** Finds the order in which a watch says what a job must keep. */
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
-import { type KeepOrder, WatchedJob } from '@reelhost/daemon/contracts/watched-job';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
+import { type KeepOrder, WatchedJob } from '@reelhost/daemon/tasks/watched-job';
 import type { TaskContext } from '@reelhost/sdk';
 
 /** Returns the order with which a watch of the host's owner has submitted this job. @throws if it cannot be read */

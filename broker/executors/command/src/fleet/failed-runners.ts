@@ -5,8 +5,8 @@
 import { hash } from 'node:crypto';
 import { appendFileSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import type { TaskContext } from '@reelhost/sdk';
 
 /** How many failed jobs are remembered for a retry. The oldest is forgotten first. */

@@ -1,7 +1,7 @@
 /** Finds what a program has added or changed among the copies of its inputs. It follows no link. */
 import type { Stats } from 'node:fs';
 import { dirname } from 'node:path';
-import { MAX_DEPTH } from '@reelhost/daemon/contracts/pins';
+import { MAX_DEPTH } from '@reelhost/daemon/cache/pins';
 import { walkOwnTree } from '@reelhost/daemon/fs/tree-walk';
 
 /** The fingerprint of each entry, by its path relative to the folder. */

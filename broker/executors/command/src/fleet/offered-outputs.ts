@@ -4,10 +4,10 @@
  */
 import { open, readdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { MAX_DEPTH } from '@reelhost/daemon/contracts/pins';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { MAX_DEPTH } from '@reelhost/daemon/cache/pins';
 import { removeTree } from '@reelhost/daemon/fs/folder-tree';
 import { flushTree } from '@reelhost/daemon/fs/program-output';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { readOutput } from '@reelhost/daemon/output/reader';
 import { readJobWarnings } from '@reelhost/daemon/output/warnings';

@@ -4,8 +4,8 @@
  * crash.
  */
 import { join } from 'node:path';
-import type { Offer } from '@reelhost/daemon/contracts/offers';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import type { Offer } from '@reelhost/daemon/tasks/offers';
 import { fullDiskCode, TASK_OP_PREFIX } from '@reelhost/protocol/internal';
 import { type BrokerClient, type JsonObject, readSessionOrder, type TaskContext, TaskError } from '@reelhost/sdk';
 import { parseArgs } from '@reelhost/session-ops/ops/op';

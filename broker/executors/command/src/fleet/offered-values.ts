@@ -5,7 +5,7 @@ import {
   type OfferedRange,
   type OfferedText,
   type OfferedValue,
-} from '@reelhost/daemon/contracts/offers';
+} from '@reelhost/daemon/tasks/offers';
 import { TaskError } from '@reelhost/sdk';
 import { matcherOf } from './text-pattern.js';
 

@@ -1,6 +1,6 @@
 /** The records that a sender of 0.8.0 has left in its state directory. */
 import { join } from 'node:path';
-import { lastAnswerOf } from '@reelhost/daemon/contracts/gateway-contact';
+import { lastAnswerOf } from '@reelhost/daemon/gateway/gateway-contact';
 import { expect, it } from 'vitest';
 import { InputHistory } from '../files/input-history.js';
 import { FailedRunners } from './failed-runners.js';

@@ -1,6 +1,6 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { GatewayContact } from '@reelhost/daemon/contracts/gateway-contact';
+import { GatewayContact } from '@reelhost/daemon/gateway/gateway-contact';
 import { expect, it, onTestFinished } from 'vitest';
 import { SentContact } from './sent-contact.js';
 

@@ -3,8 +3,8 @@
  * since this host started. An answer from before the host started is enough too, once this process has received a job
  * that was also submitted before then. Otherwise a job fails soon, so that a script can run the work locally instead.
  */
-import { GatewayContact } from '@reelhost/daemon/contracts/gateway-contact';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { GatewayContact } from '@reelhost/daemon/gateway/gateway-contact';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import type { TaskContext } from '@reelhost/sdk';
 
 export class SentContact {

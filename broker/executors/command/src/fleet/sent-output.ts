@@ -1,7 +1,7 @@
 /** Shows the progress, log, standard output and standard error of a task on another host as those of the local job. */
 import { Writable } from 'node:stream';
-import { type GatewayOutage, outageReport } from '@reelhost/daemon/contracts/gateway-outage';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { type GatewayOutage, outageReport } from '@reelhost/daemon/gateway/gateway-outage';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { OutputWriter } from '@reelhost/daemon/output/writer';
 import type { MediaSession, SessionEvent } from '@reelhost/engine';

@@ -4,8 +4,8 @@
  * again.
  */
 
-import type { GatewayContact } from '@reelhost/daemon/contracts/gateway-contact';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import type { GatewayContact } from '@reelhost/daemon/gateway/gateway-contact';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { jobFolder, outputDirOf } from '@reelhost/daemon/output/pieces';
 import type { Engine } from '@reelhost/engine';
 import { localJob } from '@reelhost/engine/internal';

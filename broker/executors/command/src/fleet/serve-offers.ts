@@ -1,8 +1,8 @@
 /** Serves the op `task.NAME` in a gateway's sessions for each offered task, while a local executor serves that task. */
 
-import { type Offer, offerStates } from '@reelhost/daemon/contracts/offers';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { ownVersion } from '@reelhost/daemon/process/own-version';
+import { type Offer, offerStates } from '@reelhost/daemon/tasks/offers';
 import { OFFERS_TASK, TASK_OP_PREFIX } from '@reelhost/protocol/internal';
 import { BrokerClient, createExecutor, type Executor, sessionTaskKey } from '@reelhost/sdk';
 import { runExecutor } from '@reelhost/session-ops/executor-shell';

@@ -1,11 +1,11 @@
 /** Serves a `[[task]]` with `gateway`: each of its jobs runs on a host that offers the task. */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { sentAttributes } from '@reelhost/daemon/contracts/command-task';
-import { DEFAULT_INPUT_LIMITS, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/contracts/offers';
 import { readFailureOf, readSettingsFile } from '@reelhost/daemon/fs/settings-file';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { withCaFile } from '@reelhost/daemon/net/http-client';
 import { ownVersion } from '@reelhost/daemon/process/own-version';
+import { sentAttributes } from '@reelhost/daemon/tasks/command-task';
+import { DEFAULT_INPUT_LIMITS, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/tasks/offers';
 import { Engine } from '@reelhost/engine';
 import { CONTACT } from '@reelhost/engine/internal';
 import { createExecutor, type JsonObject, type TaskDefinition, TaskError } from '@reelhost/sdk';

@@ -1,4 +1,4 @@
-import { commandTaskProblem } from '@reelhost/daemon/contracts/command-task';
+import { commandTaskProblem } from '@reelhost/daemon/tasks/command-task';
 import { sessionTaskKey } from '@reelhost/sdk';
 import fc from 'fast-check';
 import { expect, test, vi } from 'vitest';

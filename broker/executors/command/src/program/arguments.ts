@@ -3,13 +3,8 @@
  * as a shell would expand it. Only a list of input paths can increase the number of arguments.
  */
 import { isAbsolute } from 'node:path';
-import {
-  type Placeholder,
-  parseArgument,
-  parseVariable,
-  placeholdersOf,
-} from '@reelhost/daemon/contracts/command-task';
 import { nearest } from '@reelhost/daemon/nearest';
+import { type Placeholder, parseArgument, parseVariable, placeholdersOf } from '@reelhost/daemon/tasks/command-task';
 import { TaskError } from '@reelhost/sdk';
 
 export type Values = Readonly<Record<string, unknown>>;

@@ -4,8 +4,8 @@
  * the broker is disconnected.
  */
 import { isUtf8 } from 'node:buffer';
-import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { isCommandTask } from '@reelhost/daemon/commands/command-order';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { type OutputStream, outputDirOf } from '@reelhost/daemon/output/pieces';
 import { OutputWriter } from '@reelhost/daemon/output/writer';
 import { type JobLog, type JsonObject, redactLine, type TaskContext } from '@reelhost/sdk';

@@ -1,10 +1,10 @@
 /** Reads the value of an `{after.…}` placeholder from a dependency. If the value is not complete, the job fails. */
 
-import { hasCommandOrder } from '@reelhost/daemon/contracts/command-order';
-import type { AfterPlaceholder } from '@reelhost/daemon/contracts/job-placeholders';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { hasCommandOrder } from '@reelhost/daemon/commands/command-order';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { readOutput } from '@reelhost/daemon/output/reader';
+import type { AfterPlaceholder } from '@reelhost/daemon/tasks/job-placeholders';
 import { type Dependency, type JobOutcome, type TaskContext, TaskError } from '@reelhost/sdk';
 import { parseValues, type Values } from './arguments.js';
 

@@ -4,7 +4,7 @@
  * client → stop the job's container.
  */
 
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import {
   type ContainerRun,
   containerRunOf,

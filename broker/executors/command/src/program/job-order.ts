@@ -2,7 +2,7 @@
  * Reads the order that the owner has stored for a job. It finds the order by the job's id and takes nothing from the
  * job's arguments, because anybody may have sent those.
  */
-import { commitEdit } from '@reelhost/daemon/contracts/command-edit';
+import { commitEdit } from '@reelhost/daemon/commands/command-edit';
 import {
   hasCommandOrder,
   isCommandTask,
@@ -11,8 +11,8 @@ import {
   orderFile,
   readOrderedCommand,
   readOrderedEnvironment,
-} from '@reelhost/daemon/contracts/command-order';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+} from '@reelhost/daemon/commands/command-order';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 
 export interface JobOrder extends OrderedEnvironment {

@@ -1,12 +1,12 @@
 /** Resolves the placeholders `{uses.…}` and `{after.…}`, and builds the environment variables that carry them. */
-import { jobPlaceholdersOf } from '@reelhost/daemon/contracts/command-task';
+import { jobPlaceholdersOf } from '@reelhost/daemon/tasks/command-task';
 import {
   type AfterPlaceholder,
   demandsOf,
   dependencyCountFault,
   type JobDemands,
   readJobPlaceholder,
-} from '@reelhost/daemon/contracts/job-placeholders';
+} from '@reelhost/daemon/tasks/job-placeholders';
 import { shellWord } from '@reelhost/protocol/internal';
 import { type Dependency, type TaskContext, TaskError } from '@reelhost/sdk';
 import { fillVariable, type Values } from './arguments.js';

@@ -1,4 +1,4 @@
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { writeJobWarnings } from '@reelhost/daemon/output/warnings';
 import { redactLine, type TaskContext } from '@reelhost/sdk';

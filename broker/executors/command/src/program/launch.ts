@@ -1,11 +1,11 @@
 /** Decides how a job's program starts: arguments, directory and environment. */
 import { isAbsolute } from 'node:path';
-import type { OrderedCommand } from '@reelhost/daemon/contracts/command-order';
-import { placeholdersOf } from '@reelhost/daemon/contracts/command-task';
-import { type AfterPlaceholder, TWO_INPUTS } from '@reelhost/daemon/contracts/job-placeholders';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
-import type { TaskSandbox } from '@reelhost/daemon/contracts/task-sandbox';
+import type { OrderedCommand } from '@reelhost/daemon/commands/command-order';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { runScript } from '@reelhost/daemon/platform/fixed-script';
+import { placeholdersOf } from '@reelhost/daemon/tasks/command-task';
+import { type AfterPlaceholder, TWO_INPUTS } from '@reelhost/daemon/tasks/job-placeholders';
+import type { TaskSandbox } from '@reelhost/daemon/tasks/task-sandbox';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { copyFolderOf } from '../files/copy-folder.js';
 import { type JobFiles, jobPaths, NO_FILES } from '../files/job-files.js';

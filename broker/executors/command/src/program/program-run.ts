@@ -1,6 +1,6 @@
 /** Runs the program of a job at the task's priority, and suspends it when `pause --now` or a `[guest]` rule says so. */
 import { basename } from 'node:path';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import type { TaskContext } from '@reelhost/sdk';
 import { endedByStopSignal, interruptIfStopping } from '@reelhost/sdk/internal';
 import { type ChildOutcome, type ChildRequest, runChild } from '@reelhost/session-ops/process/child';

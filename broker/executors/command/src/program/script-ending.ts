@@ -1,5 +1,5 @@
 /** Tells the commands of a script's steps, and the broker, when this executor begins to end the script. */
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { markEnding } from '@reelhost/daemon/output/ending-marker';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import type { TaskContext } from '@reelhost/sdk';

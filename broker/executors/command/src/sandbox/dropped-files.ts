@@ -2,7 +2,7 @@
 import type { Dirent } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { dirname, relative } from 'node:path';
-import { isWithin } from '@reelhost/daemon/contracts/task-sandbox';
+import { isWithin } from '@reelhost/daemon/tasks/task-sandbox';
 import type { ShownInputs } from './job-inputs.js';
 import type { Layout } from './layout.js';
 import { namesWritten } from './named-inputs.js';

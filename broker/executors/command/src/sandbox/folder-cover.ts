@@ -9,8 +9,8 @@
 import type { Dirent } from 'node:fs';
 import { readdir, readlink } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { isWithin } from '@reelhost/daemon/contracts/task-sandbox';
 import { isBackup } from '@reelhost/daemon/fs/backups';
+import { isWithin } from '@reelhost/daemon/tasks/task-sandbox';
 import { TaskError } from '@reelhost/sdk';
 import { entryAt } from '../files/output-moves.js';
 import { shortList } from '../files/output-rule.js';

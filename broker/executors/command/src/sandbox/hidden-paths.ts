@@ -1,6 +1,7 @@
 /** After a failure, finds the paths that the program has mentioned, and that exist on the host but not in its sandbox. */
-import { isKernelPath, isWithin } from '@reelhost/daemon/contracts/task-sandbox';
+
 import type { runScript } from '@reelhost/daemon/platform/fixed-script';
+import { isKernelPath, isWithin } from '@reelhost/daemon/tasks/task-sandbox';
 import { installationOf } from './installation.js';
 import type { Layout } from './layout.js';
 import { outermost, routeOf } from './route.js';

@@ -15,8 +15,8 @@ import {
 } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { createServer } from 'node:net';
-import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/contracts/task-sandbox';
 import { lastingSocketFolder } from '@reelhost/daemon/fs/temporary-folder';
+import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/tasks/task-sandbox';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { makeDesk, sh } from './task.test-kit.js';

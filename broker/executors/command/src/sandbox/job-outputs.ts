@@ -4,7 +4,7 @@
  */
 import { mkdir } from 'node:fs/promises';
 import { relative } from 'node:path';
-import { MAX_DEPTH } from '@reelhost/daemon/contracts/pins';
+import { MAX_DEPTH } from '@reelhost/daemon/cache/pins';
 import { flushTree } from '@reelhost/daemon/fs/program-output';
 import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { TaskError } from '@reelhost/sdk';

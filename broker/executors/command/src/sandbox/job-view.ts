@@ -4,8 +4,8 @@
  * to those folders, so each file is opened first, and bubblewrap mounts the open file.
  */
 import { access, constants, type FileHandle, open, readlink } from 'node:fs/promises';
-import { isWithin } from '@reelhost/daemon/contracts/task-sandbox';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
+import { isWithin } from '@reelhost/daemon/tasks/task-sandbox';
 import { TaskError } from '@reelhost/sdk';
 import { SANDBOX_FDS } from '@reelhost/session-ops/sandbox/sandbox-link';
 import { outFolderOf } from '../files/out-name.js';

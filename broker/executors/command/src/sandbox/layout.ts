@@ -4,7 +4,7 @@
  * added here exists.
  */
 import { dirname } from 'node:path';
-import { isWithin } from '@reelhost/daemon/contracts/task-sandbox';
+import { isWithin } from '@reelhost/daemon/tasks/task-sandbox';
 import type { Route } from './route.js';
 
 /**

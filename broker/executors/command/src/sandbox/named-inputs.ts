@@ -4,7 +4,7 @@
  * memory, so that the program can write there, as it can on a fleet.
  */
 import { lstat, readdir } from 'node:fs/promises';
-import { isKernelPath, isWithin } from '@reelhost/daemon/contracts/task-sandbox';
+import { isKernelPath, isWithin } from '@reelhost/daemon/tasks/task-sandbox';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { EarlierOutputs } from '../files/earlier-outputs.js';
 import type { InputGuard } from '../files/input-guard.js';

@@ -5,7 +5,7 @@
  */
 import { readdir } from 'node:fs/promises';
 import { basename, parse } from 'node:path';
-import { isWithin } from '@reelhost/daemon/contracts/task-sandbox';
+import { isWithin } from '@reelhost/daemon/tasks/task-sandbox';
 import { type Route, routeOf, routesOf } from './route.js';
 
 const LIBRARIES = /^lib(?:32|64|x32|exec|s|.+\.so[.\d]*)?$/;

@@ -1,6 +1,6 @@
 /** What a program can do with the neighbours of `out` and with the user's fonts, within and beyond the limits. */
 import { readdirSync, readFileSync, symlinkSync, truncateSync, utimesSync } from 'node:fs';
-import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/contracts/task-sandbox';
+import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/tasks/task-sandbox';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect, test } from 'vitest';
 import { makeDesk, sh } from './task.test-kit.js';

@@ -5,8 +5,8 @@
 import type { Stats } from 'node:fs';
 import { lstat, readlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { isKernelPath, isWithin } from '@reelhost/daemon/contracts/task-sandbox';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
+import { isKernelPath, isWithin } from '@reelhost/daemon/tasks/task-sandbox';
 
 /** The maximum number of links in one path, as in Linux. */
 const MAX_LINKS = 40;

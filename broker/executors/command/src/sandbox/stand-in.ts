@@ -3,7 +3,7 @@
  * sandbox's processes are gone, so that no folder can turn into a link meanwhile.
  */
 import { chmod, rmdir, unlink } from 'node:fs/promises';
-import { MAX_DEPTH } from '@reelhost/daemon/contracts/pins';
+import { MAX_DEPTH } from '@reelhost/daemon/cache/pins';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { removeTree, type TreeEntry, walkTree } from '@reelhost/daemon/fs/folder-tree';
 import { TaskError } from '@reelhost/sdk';

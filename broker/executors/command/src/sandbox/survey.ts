@@ -3,7 +3,7 @@
  * although the owner has not named them, and the hidden paths that the program may need.
  */
 import { basename, dirname, isAbsolute, join } from 'node:path';
-import { isWithin } from '@reelhost/daemon/contracts/task-sandbox';
+import { isWithin } from '@reelhost/daemon/tasks/task-sandbox';
 import { shortList } from '../files/output-rule.js';
 import { SYSTEM } from './profile.js';
 import { outermost, routesOf } from './route.js';

@@ -4,9 +4,9 @@
  * change. A job's values do not affect it.
  */
 import { dirname, isAbsolute } from 'node:path';
-import { parseArgument } from '@reelhost/daemon/contracts/command-task';
-import { grantProblem, type HostPlaces, type TaskSandbox } from '@reelhost/daemon/contracts/task-sandbox';
 import { claimPrivateFolder, lastingSocketFolder, scratchFolder } from '@reelhost/daemon/fs/temporary-folder';
+import { parseArgument } from '@reelhost/daemon/tasks/command-task';
+import { grantProblem, type HostPlaces, type TaskSandbox } from '@reelhost/daemon/tasks/task-sandbox';
 import type { CommandTemplate } from '../program/launch.js';
 import { installationOf } from './installation.js';
 import { Layout } from './layout.js';

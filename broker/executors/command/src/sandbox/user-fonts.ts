@@ -5,7 +5,7 @@
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { isAbsolute } from 'node:path';
-import { grantProblem, type HostPlaces, isWithin } from '@reelhost/daemon/contracts/task-sandbox';
+import { grantProblem, type HostPlaces, isWithin } from '@reelhost/daemon/tasks/task-sandbox';
 import { SYSTEM } from './profile.js';
 import { type Route, routesOf } from './route.js';
 

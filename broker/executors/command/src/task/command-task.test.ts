@@ -3,7 +3,7 @@ import { ChildProcess } from 'node:child_process';
 import { existsSync, mkdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { COMMAND_TASKS, orderFile, ordersFolder } from '@reelhost/daemon/contracts/command-order';
+import { COMMAND_TASKS, orderFile, ordersFolder } from '@reelhost/daemon/commands/command-order';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { readOutput } from '@reelhost/daemon/output/reader';
 import { Scope } from '@reelhost/fixtures/harness';

@@ -1,8 +1,8 @@
 /** Runs a program as a task. A job ends only when the program and everything that it started are gone. */
 
 import { basename } from 'node:path';
-import { argumentAttributes } from '@reelhost/daemon/contracts/command-task';
 import { watchChanges } from '@reelhost/daemon/fs/program-output';
+import { argumentAttributes } from '@reelhost/daemon/tasks/command-task';
 import {
   type JsonObject,
   type ProgressReport,

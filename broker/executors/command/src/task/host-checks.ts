@@ -1,5 +1,5 @@
 /** Checks a sandboxed task for `reelhost doctor`. It builds the task's real sandbox, but does not start its program. */
-import { type CheckResult, fail, pass } from '@reelhost/daemon/contracts/host-check';
+import { type CheckResult, fail, pass } from '@reelhost/daemon/host/host-check';
 import { runScript } from '@reelhost/daemon/platform/fixed-script';
 import { runChild } from '@reelhost/session-ops/process/child';
 import { ownerMarker } from '@reelhost/session-ops/process/marker';

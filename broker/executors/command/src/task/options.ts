@@ -1,11 +1,11 @@
 /** Reads the command line of the command executor. `reelhost up` builds it from a `[[task]]` block. */
 import { homedir } from 'node:os';
 import { isAbsolute, resolve } from 'node:path';
-import { isCommandTask } from '@reelhost/daemon/contracts/command-order';
-import { commandTaskProblem, placeholdersOf } from '@reelhost/daemon/contracts/command-task';
-import { type AfterPlaceholder, readStdinPlaceholder, STDIN_RULE } from '@reelhost/daemon/contracts/job-placeholders';
-import { SECRET_FILES_VARIABLE, type TaskSandbox } from '@reelhost/daemon/contracts/task-sandbox';
+import { isCommandTask } from '@reelhost/daemon/commands/command-order';
 import { programProblem } from '@reelhost/daemon/platform/programs';
+import { commandTaskProblem, placeholdersOf } from '@reelhost/daemon/tasks/command-task';
+import { type AfterPlaceholder, readStdinPlaceholder, STDIN_RULE } from '@reelhost/daemon/tasks/job-placeholders';
+import { SECRET_FILES_VARIABLE, type TaskSandbox } from '@reelhost/daemon/tasks/task-sandbox';
 import {
   anyText,
   describeOptions,

@@ -2,15 +2,10 @@
  * Starts and stops tasks as `reelhost up` requests, until a stop signal. A task that fails does not stop the others.
  */
 
-import {
-  ORPHANED_GRACE_MS,
-  type TaskNews,
-  type TaskOrder,
-  type TaskStart,
-} from '@reelhost/daemon/contracts/task-process';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { ExitCode } from '@reelhost/daemon/process/exit-codes';
 import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
+import { ORPHANED_GRACE_MS, type TaskNews, type TaskOrder, type TaskStart } from '@reelhost/daemon/tasks/task-process';
 import { UsageError } from '@reelhost/session-ops/options';
 import { readInvocation } from './options.js';
 import { type ServedTask, TaskProcess } from './task-process.js';

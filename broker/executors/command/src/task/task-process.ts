@@ -3,11 +3,11 @@
  * the `WorkHold` that suspends their programs when the owner pauses the host.
  */
 import { setMaxListeners } from 'node:events';
-import { TASK_STOP_SIGNALS } from '@reelhost/daemon/contracts/task-process';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { runScript } from '@reelhost/daemon/platform/fixed-script';
 import { programProblem } from '@reelhost/daemon/platform/programs';
 import { ownVersion } from '@reelhost/daemon/process/own-version';
+import { TASK_STOP_SIGNALS } from '@reelhost/daemon/tasks/task-process';
 import { createExecutor, type EventListener } from '@reelhost/sdk';
 import { createGuardian } from '@reelhost/session-ops/process/guardian';
 import { markerSequence, ownerMarker, sweepOrphans } from '@reelhost/session-ops/process/marker';

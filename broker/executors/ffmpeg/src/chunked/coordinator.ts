@@ -6,9 +6,9 @@
 import { readdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { StreamingFfprobe } from '@reelhost/chunked';
-import { chunkParentOf } from '@reelhost/daemon/contracts/chunk-notes';
-import { chunkFolderOf, openChunkFolder, removeChunks } from '@reelhost/daemon/contracts/kept-chunks';
-import { type LocalRunOrder, markOf } from '@reelhost/daemon/contracts/local-run';
+import { chunkParentOf } from '@reelhost/daemon/encodes/chunk-notes';
+import { chunkFolderOf, openChunkFolder, removeChunks } from '@reelhost/daemon/encodes/kept-chunks';
+import { type LocalRunOrder, markOf } from '@reelhost/daemon/encodes/local-run';
 import { isDiskError, pathExists } from '@reelhost/daemon/fs/disk-errors';
 import { fullDiskCode } from '@reelhost/protocol/internal';
 import { BrokerError, type JsonObject, TaskError } from '@reelhost/sdk';

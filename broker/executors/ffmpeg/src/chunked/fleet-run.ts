@@ -6,10 +6,10 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { StepKind } from '@reelhost/chunked/internal';
-import { GatewayContact } from '@reelhost/daemon/contracts/gateway-contact';
-import { type GatewayOrder, jobFile, type LocalRunOrder, removeLocalOrder } from '@reelhost/daemon/contracts/local-run';
+import { type GatewayOrder, jobFile, type LocalRunOrder, removeLocalOrder } from '@reelhost/daemon/encodes/local-run';
 import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { readFailureOf, readSettingsFile } from '@reelhost/daemon/fs/settings-file';
+import { GatewayContact } from '@reelhost/daemon/gateway/gateway-contact';
 import {
   Cancelled,
   type EncodeOptions,

@@ -3,7 +3,7 @@
  * limit. The broker pushes the report back, with the reason if the job or its parts have to wait.
  */
 import { EventEmitter, once } from 'node:events';
-import { type GatewayOutage, outageReport } from '@reelhost/daemon/contracts/gateway-outage';
+import { type GatewayOutage, outageReport } from '@reelhost/daemon/gateway/gateway-outage';
 import type { EncodeProgress } from '@reelhost/engine';
 import { formatTime } from '@reelhost/media/internal';
 import type { ProgressReport } from '@reelhost/sdk';

@@ -16,7 +16,7 @@ import {
   type LocalRunOrder,
   listParts,
   writeLocalOrder,
-} from '@reelhost/daemon/contracts/local-run';
+} from '@reelhost/daemon/encodes/local-run';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { EARLIER_LINES, readOutput } from '@reelhost/daemon/output/reader';
 import type { LocalJobView } from '@reelhost/engine/internal';

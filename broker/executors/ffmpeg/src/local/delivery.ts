@@ -3,7 +3,7 @@
  * has allowed that.
  *
  * First every output is moved beside its target under a hidden name, and flushed. Then the list of these files is
- * stored durably (@reelhost/daemon/contracts/local-run), and only then are they renamed. A job that is killed after the list is
+ * stored durably (@reelhost/daemon/encodes/local-run), and only then are they renamed. A job that is killed after the list is
  * stored does not run ffmpeg again: it only renames the remaining files.
  */
 
@@ -11,7 +11,7 @@ import { isUtf8 } from 'node:buffer';
 import { lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { chmod, rename, rm } from 'node:fs/promises';
 import { dirname, extname, parse, resolve } from 'node:path';
-import type { FinishedFile } from '@reelhost/daemon/contracts/local-run';
+import type { FinishedFile } from '@reelhost/daemon/encodes/local-run';
 import { tryBackupName } from '@reelhost/daemon/fs/backups';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { replaceFile } from '@reelhost/daemon/fs/file-replacement';

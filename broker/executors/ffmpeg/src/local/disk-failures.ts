@@ -4,7 +4,7 @@
  * commands skip the checks of ffmpeg's log, because their callers interpret the exit code themselves.
  */
 import { dirname } from 'node:path';
-import type { LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
+import type { LocalRunOrder } from '@reelhost/daemon/encodes/local-run';
 import { diskErrorCode } from '@reelhost/daemon/fs/disk-errors';
 import { probeWrite, WRITE_PROBE_BYTES } from '@reelhost/daemon/fs/write-probe';
 import { fullDiskCode } from '@reelhost/protocol/internal';

@@ -4,7 +4,7 @@
  * private video.
  */
 import { closeSync, constants, lstatSync, openSync, realpathSync } from 'node:fs';
-import { type FoundFile, fileMark } from '@reelhost/daemon/contracts/local-run';
+import { type FoundFile, fileMark } from '@reelhost/daemon/encodes/local-run';
 import { TaskError } from '@reelhost/sdk';
 
 /**

@@ -1,8 +1,8 @@
 /** Decides where each file of a local job's work folder goes and what it may replace. delivery.ts moves the files. */
 import { rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { type FinishedFile, fileMark, jobFile, noteFinished } from '@reelhost/daemon/contracts/local-run';
-import { isRecording } from '@reelhost/daemon/contracts/recordings';
+import { type FinishedFile, fileMark, jobFile, noteFinished } from '@reelhost/daemon/encodes/local-run';
+import { isRecording } from '@reelhost/daemon/encodes/recordings';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import { keptResultsText } from '@reelhost/daemon/kept/kept-copies';
 import { flushFile } from '@reelhost/daemon/platform/flush';

@@ -2,8 +2,8 @@
 
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, extname, isAbsolute, join, resolve } from 'node:path';
-import { isStdin, isStdout } from '@reelhost/daemon/contracts/local-run';
-import { type LocalNames, realPath } from '@reelhost/daemon/contracts/work-names';
+import { isStdin, isStdout } from '@reelhost/daemon/encodes/local-run';
+import { type LocalNames, realPath } from '@reelhost/daemon/encodes/work-names';
 import { pathExists } from '@reelhost/daemon/fs/disk-errors';
 import { foldedPath, normalPath, pathProblem } from '../core/argv/path-rules.js';
 

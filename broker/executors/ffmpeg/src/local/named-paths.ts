@@ -4,7 +4,7 @@
  */
 import { readFileSync, statSync } from 'node:fs';
 import { dirname, isAbsolute } from 'node:path';
-import { isStdin, isStdout } from '@reelhost/daemon/contracts/local-run';
+import { isStdin, isStdout } from '@reelhost/daemon/encodes/local-run';
 import { MAX_GRAPH_CHARACTERS } from '@reelhost/media/filtergraph';
 import { splitFfmpeg } from '../core/argv/command-line.js';
 import { MAX_LIST_BYTES, parseConcatList } from '../core/argv/concat-list.js';

@@ -4,7 +4,7 @@
  */
 import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
+import type { LocalRunOrder } from '@reelhost/daemon/encodes/local-run';
 import { unmountedReason } from '@reelhost/daemon/platform/mount-points';
 import { TaskError } from '@reelhost/sdk';
 

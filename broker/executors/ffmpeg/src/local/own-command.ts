@@ -6,7 +6,7 @@
 import { once } from 'node:events';
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
-import type { LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
+import type { LocalRunOrder } from '@reelhost/daemon/encodes/local-run';
 import { EARLIER_LINES } from '@reelhost/daemon/output/reader';
 import type { OutputWriter } from '@reelhost/daemon/output/writer';
 import { hasProcessEnded } from '@reelhost/daemon/platform/processes';

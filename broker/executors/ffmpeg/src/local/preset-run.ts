@@ -5,7 +5,7 @@
 
 import { rename, rm } from 'node:fs/promises';
 import { basename, extname, join } from 'node:path';
-import type { PresetOrder } from '@reelhost/daemon/contracts/local-run';
+import type { PresetOrder } from '@reelhost/daemon/encodes/local-run';
 import {
   type Ffprobe,
   inputFault,

@@ -1,10 +1,10 @@
 /**
  * Stops the ffmpeg of a recording as Ctrl-C stops a bare one, so that it completes its files. An ordinary stop would end
- * the sandbox at once, and leave an MP4 file without its index. @reelhost/daemon/contracts/recordings keeps the files.
+ * the sandbox at once, and leave an MP4 file without its index. @reelhost/daemon/encodes/recordings keeps the files.
  */
 import type { Socket } from 'node:net';
 import { dirname } from 'node:path';
-import type { Recording } from '@reelhost/daemon/contracts/recordings';
+import type { Recording } from '@reelhost/daemon/encodes/recordings';
 import { liesOnMount } from '@reelhost/daemon/platform/mounts';
 import { SAVE_MS } from '@reelhost/protocol/internal';
 import { abortReason } from '@reelhost/session-ops/ops/op';

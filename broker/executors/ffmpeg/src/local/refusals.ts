@@ -3,7 +3,7 @@
 import { accessSync, constants, realpathSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
-import type { LocalRunOrder } from '@reelhost/daemon/contracts/local-run';
+import type { LocalRunOrder } from '@reelhost/daemon/encodes/local-run';
 import { pathExists, throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { failureReason } from '@reelhost/media';
 import { shellWord } from '@reelhost/protocol/internal';

@@ -1,8 +1,7 @@
 /** Keeps the results that a watch's encode replaces with other bytes. */
 import { lstat } from 'node:fs/promises';
 import { dirname, relative } from 'node:path';
-import type { FinishedFile, FoundFile } from '@reelhost/daemon/contracts/local-run';
-import { isWithin } from '@reelhost/daemon/contracts/task-sandbox';
+import type { FinishedFile, FoundFile } from '@reelhost/daemon/encodes/local-run';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { keptParentOf } from '@reelhost/daemon/fs/kept-folder';
 import { haveSameBytes } from '@reelhost/daemon/fs/same-bytes';
@@ -10,6 +9,7 @@ import { byteName } from '@reelhost/daemon/kept/byte-paths';
 import { type KeepError, moveToKept, type Original, shownCopy } from '@reelhost/daemon/kept/kept-copies';
 import { limitSpares, sweepSpares } from '@reelhost/daemon/kept/spare-copies';
 import { originRule } from '@reelhost/daemon/kept/task-copies';
+import { isWithin } from '@reelhost/daemon/tasks/task-sandbox';
 
 /**
  * Links or renames the old files into the kept folder, so the new ones must get their names right afterwards.

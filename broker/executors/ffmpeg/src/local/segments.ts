@@ -6,7 +6,7 @@
 import { lstat, readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { FinishedFile } from '@reelhost/daemon/contracts/local-run';
+import type { FinishedFile } from '@reelhost/daemon/encodes/local-run';
 import { pathExists, throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { isPlaylist } from '@reelhost/daemon/fs/playlist-file';
 import { haveSameBytes } from '@reelhost/daemon/fs/same-bytes';

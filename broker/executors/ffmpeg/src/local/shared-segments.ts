@@ -7,7 +7,7 @@
  */
 import { rm } from 'node:fs/promises';
 import { basename, dirname, extname, join, relative } from 'node:path';
-import { type FinishedFile, type FoundFile, fileMark } from '@reelhost/daemon/contracts/local-run';
+import { type FinishedFile, type FoundFile, fileMark } from '@reelhost/daemon/encodes/local-run';
 import { haveSameBytes } from '@reelhost/daemon/fs/same-bytes';
 import { JobTurns } from './job-turns.js';
 import { isWithin, type Playlist, PlaylistIndexes, pathsIn, readPlaylist, type SearchScope } from './playlist-index.js';

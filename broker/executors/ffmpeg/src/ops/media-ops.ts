@@ -4,10 +4,10 @@
  */
 import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { ExecutorFault } from '@reelhost/daemon/contracts/executor-fault';
-import { listPins } from '@reelhost/daemon/contracts/pins';
-import { pinFolderOf } from '@reelhost/daemon/contracts/state-dir';
+import { listPins } from '@reelhost/daemon/cache/pins';
 import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
+import type { ExecutorFault } from '@reelhost/daemon/host/executor-fault';
+import { pinFolderOf } from '@reelhost/daemon/host/state-dir';
 import { TaskError, Workspace } from '@reelhost/sdk';
 import { isWellFormed } from '@reelhost/sdk/unicode';
 import { alignEnd, alignStart, HeadBuffer, relativePaths, TailBuffer } from '@reelhost/session-ops/core/output-tail';

@@ -1,6 +1,6 @@
 /** Declares the services that the ops `ffmpeg` and `ffprobe` need besides those of every session executor. */
 
-import type { ExecutorFault } from '@reelhost/daemon/contracts/executor-fault';
+import type { ExecutorFault } from '@reelhost/daemon/host/executor-fault';
 import type { Services } from '@reelhost/session-ops/ops/op';
 import type { GpuSettings } from '../core/gpu.js';
 import type { Capabilities } from '../probe/capabilities.js';

@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
+import { SourceCacheFolder } from '@reelhost/daemon/cache/source-cache';
 import { Scope } from '@reelhost/fixtures/harness';
 import { afterEach, expect, it, vi } from 'vitest';
 import { sourceKey } from './cache-rules.js';

@@ -4,7 +4,7 @@
  * written again, and keeps its modification time.
  */
 import { linkSync, renameSync, rmSync, type Stats } from 'node:fs';
-import { SOURCE_CONTENT } from '@reelhost/daemon/contracts/source-cache';
+import { SOURCE_CONTENT } from '@reelhost/daemon/cache/source-cache';
 import type { SourceFacts } from './entry-trailer.js';
 
 /**

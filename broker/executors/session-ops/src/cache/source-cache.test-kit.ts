@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type OutgoingHttpHeaders, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { SourceCacheFolder } from '@reelhost/daemon/contracts/source-cache';
+import { SourceCacheFolder } from '@reelhost/daemon/cache/source-cache';
 import { parseStoreEntry } from '@reelhost/daemon/net/store-rule';
 import type { Scope } from '@reelhost/fixtures/harness';
 import type { OpTable, Services } from '../ops/op.js';

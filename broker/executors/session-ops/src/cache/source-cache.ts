@@ -8,7 +8,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { aborted } from 'node:util';
-import { type SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE } from '@reelhost/daemon/contracts/source-cache';
+import { type SourceCacheFolder, STALLED_SOURCE_MS, UNFINISHED_SOURCE } from '@reelhost/daemon/cache/source-cache';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { settleDisk } from '@reelhost/daemon/platform/disk-space';

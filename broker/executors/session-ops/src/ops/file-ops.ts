@@ -2,7 +2,7 @@
  * Implements the ops `read`, `stat` and `list`, which inspect a session's files, and `close`, which removes them all.
  */
 
-import { walkSession } from '@reelhost/daemon/contracts/pins';
+import { walkSession } from '@reelhost/daemon/cache/pins';
 import type { TreeEntry } from '@reelhost/daemon/fs/folder-tree';
 import { TaskError } from '@reelhost/sdk';
 import { z } from 'zod';

@@ -9,7 +9,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { readlinkSync } from 'node:fs';
-import { NO_JOB_MARKER } from '@reelhost/daemon/contracts/no-job-marker';
+import { NO_JOB_MARKER } from '@reelhost/daemon/host/no-job-marker';
 import { processesWithVariable } from '@reelhost/daemon/platform/environments';
 import { pidNamespace } from '@reelhost/daemon/platform/pid-namespace';
 import { hasProcessEnded, processMark } from '@reelhost/daemon/platform/processes';

@@ -1,7 +1,7 @@
 /** Real pipelines with an unbuffered Python, suspended and continued through the gate. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { OPEN_GATE } from '@reelhost/daemon/contracts/work-gate';
+import { OPEN_GATE } from '@reelhost/daemon/pauses/work-gate';
 import { requires, Scope } from '@reelhost/fixtures/harness';
 import { afterEach, describe, expect, test } from 'vitest';
 import { runChild } from './child.js';

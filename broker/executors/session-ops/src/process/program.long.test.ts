@@ -11,8 +11,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { writeHostFile } from '@reelhost/daemon/contracts/host-files';
-import { OPEN_GATE } from '@reelhost/daemon/contracts/work-gate';
+import { writeHostFile } from '@reelhost/daemon/host/host-files';
+import { OPEN_GATE } from '@reelhost/daemon/pauses/work-gate';
 import { requires, SharedBuild } from '@reelhost/fixtures/harness';
 import type { TaskError } from '@reelhost/sdk';
 import { afterAll, afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';

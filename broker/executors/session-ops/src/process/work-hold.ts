@@ -7,8 +7,8 @@
  * If the file is stale, as on a full disk, the bridge could not resume an op before the gateway's timeout. Then only
  * `pause --now` suspends a gateway's op.
  */
-import { BRIDGE_STALE_MS, type BridgeStatusFile, readHostFile } from '@reelhost/daemon/contracts/host-files';
-import { isPausedNow, OPEN_GATE, type WorkGate, watchGate } from '@reelhost/daemon/contracts/work-gate';
+import { BRIDGE_STALE_MS, type BridgeStatusFile, readHostFile } from '@reelhost/daemon/host/host-files';
+import { isPausedNow, OPEN_GATE, type WorkGate, watchGate } from '@reelhost/daemon/pauses/work-gate';
 import { awakeClock } from '@reelhost/protocol/internal';
 import type { ProgressReport } from '@reelhost/sdk';
 import { suspendTree } from './pipe-writers.js';

@@ -7,7 +7,7 @@
  * a copy.
  */
 import { rm, rmdir } from 'node:fs/promises';
-import { MAX_DEPTH, walkSession } from '@reelhost/daemon/contracts/pins';
+import { MAX_DEPTH, walkSession } from '@reelhost/daemon/cache/pins';
 import { removeTree, type TreeEntry } from '@reelhost/daemon/fs/folder-tree';
 import { walkOwnTree } from '@reelhost/daemon/fs/tree-walk';
 import { probeWrite } from '@reelhost/daemon/fs/write-probe';

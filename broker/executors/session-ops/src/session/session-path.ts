@@ -4,8 +4,8 @@
  */
 import { lstat } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, normalize } from 'node:path';
-import { type Pin, pinAt } from '@reelhost/daemon/contracts/pins';
-import { PIN_FOLDER_SUFFIX } from '@reelhost/daemon/contracts/state-dir';
+import { type Pin, pinAt } from '@reelhost/daemon/cache/pins';
+import { PIN_FOLDER_SUFFIX } from '@reelhost/daemon/host/state-dir';
 import { TaskError, Workspace, type WorkspaceEntry } from '@reelhost/sdk';
 
 /** The name prefix of the temporary files of transfers. An op's paths may not contain a name that begins with it. */

@@ -3,7 +3,7 @@
  * sandbox.
  */
 
-import { releaseUnusedPins } from '@reelhost/daemon/contracts/pins';
+import { releaseUnusedPins } from '@reelhost/daemon/cache/pins';
 import { abortReason, type OpRun } from '../ops/op.js';
 import { BLOCK_BYTES } from '../transfer/blocks.js';
 import { hostDiskFull } from './disk-usage.js';

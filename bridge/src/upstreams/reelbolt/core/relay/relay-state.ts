@@ -1,5 +1,5 @@
 /** Declares the state of the model relay, which lives only in memory and is never journaled. */
-import type { ModelRelayView } from '@reelhost/daemon/contracts/host-files';
+import type { ModelRelayView } from '@reelhost/daemon/host/host-files';
 import type { LlmRoute } from '@reelhost/reelbolt-protocol/internal';
 import type { ModelList } from '../../../../core/model-server.js';
 import type { HoldRequest } from '../../../../core/work.js';

@@ -4,10 +4,10 @@
  */
 import { constants, copyFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DEFAULT_INPUT_LIMITS, type Offer } from '@reelhost/daemon/contracts/offers';
-import { pinAt } from '@reelhost/daemon/contracts/pins';
+import { pinAt } from '@reelhost/daemon/cache/pins';
 import { removeTree } from '@reelhost/daemon/fs/folder-tree';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
+import { DEFAULT_INPUT_LIMITS, type Offer } from '@reelhost/daemon/tasks/offers';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import type { TaskRequest } from '../task-op.js';
 import { copyInputs, type InputCopy } from './input-copy.js';

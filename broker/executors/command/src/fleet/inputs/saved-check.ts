@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
-import { stateDirOf } from '@reelhost/daemon/contracts/state-dir';
+import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import type { TaskContext } from '@reelhost/sdk';
 import { InputHistory } from '../../files/input-history.js';
 import { inputsDue } from '../../files/job-origin.js';

@@ -3,7 +3,7 @@
  */
 import { realpath } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { isWithin } from '@reelhost/daemon/contracts/task-sandbox';
+import { isWithin } from '@reelhost/daemon/tasks/task-sandbox';
 import { TaskError } from '@reelhost/sdk';
 import type { NamedPath } from '../../files/input-scan.js';
 import { outFolderOf } from '../../files/out-name.js';

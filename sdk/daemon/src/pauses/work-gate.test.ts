@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { requires } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import type { GuestStatusFile } from '../host/host-files.js';
 import { processMark } from '../platform/processes.js';
-import type { GuestStatusFile } from './host-files.js';
 import { isPausedNow, OPEN_GATE, readGate, readPause, watchGate, watchGateFiles } from './work-gate.js';
 
 let dir: string;

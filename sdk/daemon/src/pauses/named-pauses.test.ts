@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { readNamedPauses, writeNamedPause } from './named-pauses.js';
 
 const QUEUE = { kind: 'queue', name: 'cnn' } as const;
-const MODULE = new URL('../../dist/contracts/named-pauses.js', import.meta.url);
+const MODULE = new URL('../../dist/pauses/named-pauses.js', import.meta.url);
 
 let dir: string;
 beforeEach(() => {

@@ -20,8 +20,8 @@ import {
 } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { type BridgeStatusFile, readHostFile } from '../host/host-files.js';
 import { diskSpaceSync, settleDisk } from '../platform/disk-space.js';
-import { type BridgeStatusFile, readHostFile } from './host-files.js';
 
 const DEFAULT_SOURCE_CACHE_BYTES = 10 * 1024 ** 3;
 /** The suffix of an entry that is being written. */

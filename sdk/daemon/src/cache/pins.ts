@@ -13,7 +13,7 @@ import { readdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { flushTree } from '../fs/program-output.js';
 import { type TreeBounds, type TreeEntry, walkTree } from '../fs/tree-walk.js';
-import { pinFolderOf } from './state-dir.js';
+import { pinFolderOf } from '../host/state-dir.js';
 
 /** The depth limit for walking a session's directory. It is deeper than any path that an op can name. */
 export const MAX_DEPTH = 512;

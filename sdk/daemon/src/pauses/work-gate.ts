@@ -10,9 +10,9 @@
  */
 
 import { type FSWatcher, watch } from 'node:fs';
+import { type GuestCode, type GuestStatusFile, HOST_FILES, MAX_NOTE_CHARS, readHostFile } from '../host/host-files.js';
 import { isEarlierBoot } from '../platform/boot.js';
 import { hasProcessEnded, isProcessAlive } from '../platform/processes.js';
-import { type GuestCode, type GuestStatusFile, HOST_FILES, MAX_NOTE_CHARS, readHostFile } from './host-files.js';
 import { NAMED_PAUSE_PREFIX, type NamedPause } from './named-pauses.js';
 import { recordEnd, remainingUntil, type TimedPause } from './pause-end.js';
 
