@@ -28,8 +28,8 @@ import type { StoredWatchStatus } from '../broker/cli/src/client/state-dir/watch
 import type { PairingRecord } from '../broker/cli/src/join/pairing-record.js';
 import type { AnnouncedEnds } from '../broker/cli/src/up/notify/announced-ends.js';
 import type { CountedEnds } from '../broker/cli/src/up/notify/counted-ends.js';
-import type { StoredLine } from '../broker/cli/src/watch/memory.js';
-import type { Claim } from '../broker/cli/src/watch/out-names.js';
+import type { StoredLine } from '../broker/cli/src/watch/records/memory.js';
+import type { Claim } from '../broker/cli/src/watch/records/out-names.js';
 import type { Sighting } from '../broker/executors/command/src/files/input-history.js';
 import type { InputList } from '../broker/executors/command/src/fleet/inputs/input-list.js';
 import type { TaskReply, TaskRequest } from '../broker/executors/command/src/fleet/task-op.js';

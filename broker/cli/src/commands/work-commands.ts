@@ -77,7 +77,7 @@ export function declareWorkCommands(maker: CommandMaker): void {
     .action(async (folder: string, words: string[], options: WatchOptions) => {
       if (options.config !== undefined) await (await import('../watch/configured-watches.js')).requireConfig(options);
       if (options.markDone === true)
-        return maker.end(await (await import('../watch/mark-done.js')).markDone({ folder, words, options }));
+        return maker.end(await (await import('../watch/mark-done/mark-done.js')).markDone({ folder, words, options }));
       if (options.dryRun === true) throw usage('--dry-run needs --mark-done');
       maker.end(await (await import('../watch/watch.js')).watch(folder, words, options));
     });

@@ -1,7 +1,7 @@
 /** Mentions `--mark-done` to the owner of a library that may have moved, and whose files would all run again. */
 import { shellWord } from '@reelhost/protocol/internal';
 import { printNotice } from '../terminal/terminal.js';
-import { isEmptyFolder } from './out-mount.js';
+import { isEmptyFolder } from './disks/out-mount.js';
 import type { Setup } from './setup.js';
 
 /** Prints nothing if the output folder is empty. Call this before the first job of a watch without records. */

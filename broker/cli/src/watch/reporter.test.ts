@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
 import { dir } from '../../tests/host.js';
 import * as terminal from '../terminal/terminal.js';
-import { Backlog } from './backlog.js';
-import { statFile } from './folder.js';
+import { Backlog } from './jobs/backlog.js';
 import { Reporter } from './reporter.js';
+import { statFile } from './scan/folder.js';
 
 it.each([
   ['terminal', '--retry'],

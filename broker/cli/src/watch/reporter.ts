@@ -7,7 +7,7 @@ import { type Confinement, unconfinedWarning } from '../run/confinement.js';
 import { formatDuration, formatSize } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { print, printJson } from '../terminal/terminal.js';
-import type { Skipped } from './folder.js';
+import type { Skipped } from './scan/folder.js';
 
 /** An event that a watch reports. */
 export type WatchEvent =

@@ -7,10 +7,10 @@ import { isSameFile } from '@reelhost/chunked/internal';
 import { expandHome } from '../config/paths.js';
 import { requireUtf8Folder } from '../config/utf8-names.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import type { Feed, FeedFlags } from './feed.js';
-import { FolderPresence, type WatchPaths } from './folder-presence.js';
+import { FolderPresence, type WatchPaths } from './disks/folder-presence.js';
+import type { Feed, FeedFlags } from './jobs/feed.js';
+import { noteAllGone } from './records/watch-state.js';
 import type { Reporter } from './reporter.js';
-import { noteAllGone } from './watch-state.js';
 
 /** The options of `watch`. */
 export interface WatchOptions extends FeedFlags {

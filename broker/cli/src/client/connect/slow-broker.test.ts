@@ -8,7 +8,7 @@ import { Scope } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { watchSilence } from '../../up/components/silence-watch.js';
 import { waitForJobs } from '../../wait/wait.js';
-import { feedOf } from '../../watch/feed.js';
+import { feedOf } from '../../watch/jobs/feed.js';
 import { openHost } from '../host/local-host.js';
 import { reloadIfChanged } from '../host/requests.js';
 import { enqueueJob } from '../jobs/unconfirmed-job.js';
