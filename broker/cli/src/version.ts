@@ -10,7 +10,7 @@ import { print, printJson } from './terminal/terminal.js';
 export const version = ownVersion(import.meta.url);
 
 /** The release before this one. This command works with a running host of that release, and refuses older ones. */
-export const PREVIOUS_RELEASE = '0.15.0';
+export const PREVIOUS_RELEASE = '0.16.0';
 
 const BROKER = '@reelhost/broker';
 const PARTS = [BROKER, '@reelhost/bridge', '@reelhost/executor-ffmpeg', '@reelhost/executor-remotion', '@reelhost/sdk'];

@@ -9,8 +9,8 @@ import { pauseEndIn } from '@reelhost/daemon/pauses/pause-end';
 import { labelOf, type PauseTarget, pausesExecutor } from '@reelhost/daemon/pauses/pause-target';
 import { readGate } from '@reelhost/daemon/pauses/work-gate';
 import { redactLine } from '@reelhost/protocol';
-import { inspect, requireCurrentRelease, requireCurrentUp } from '../client/connect/connection.js';
-import { ANSWER_WITHIN_MS, askBroker, rereadGate } from '../client/health/broker-status.js';
+import { inspect } from '../client/connect/connection.js';
+import { ANSWER_WITHIN_MS, askBroker, refuseOldHost, rereadGate } from '../client/health/broker-status.js';
 import { shortId } from '../client/jobs/job-ids.js';
 import { argumentsOf, describePause } from '../client/state-dir/named-pauses.js';
 import { isUpAlive, readUpStatus } from '../client/state-dir/status-file.js';
@@ -112,7 +112,7 @@ function queueOf({ queue }: QueueFlag): PauseTarget | undefined {
 
 /**
  * Finds the host, which need not have run yet, so that a queue can be paused before its first job.
- * @throws CommandError for a running host of the previous release, which would ignore the pause
+ * @throws CommandError for a running host that is too old
  */
 async function currentHost(name: string | undefined, options: PathOptions & QueueFlag): Promise<PausedHost> {
   if (name !== undefined && options.queue !== undefined)
@@ -120,10 +120,7 @@ async function currentHost(name: string | undefined, options: PathOptions & Queu
   const located = await locatePausedHost(options);
   const host = located.hint === null ? located : await findHost(options);
   refuseMember(host);
-  const terms = await askBroker(host.socket, ANSWER_WITHIN_MS, async (client) => client.terms).catch(() => undefined);
-  const feature = 'a pause of a task, an executor or a queue';
-  if (terms !== undefined) requireCurrentRelease({ terms }, feature);
-  requireCurrentUp(host.stateDir, feature);
+  await refuseOldHost(host.socket);
   return host;
 }
 

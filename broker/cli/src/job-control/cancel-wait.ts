@@ -4,7 +4,6 @@ import { shellWord } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import type { AskedHost } from '../client/connect/broker-access.js';
 import { inspect } from '../client/connect/connection.js';
-import { lacksCurrentRelease } from '../client/connect/older-host.js';
 import { readBrokerStatus } from '../client/health/broker-status.js';
 import type { JobEntry } from '../client/jobs/history.js';
 import { shortId } from '../client/jobs/job-ids.js';
@@ -65,10 +64,8 @@ export class CancelWait {
 
 /** Polls until the job's work has stopped, or until `deadline`. */
 async function seesEnd(client: BrokerClient, id: string, deadline: number): Promise<boolean> {
-  // A broker of 0.15.0 does not show the work of a disconnected executor as stopping, so there only a change counts.
-  const { brokerVersion } = client.terms;
-  for (let isTrusted = brokerVersion !== undefined && !lacksCurrentRelease(brokerVersion); ; isTrusted = true) {
-    if ((await inspect(client, 'job', { id })).data.stopping !== true) return isTrusted;
+  for (;;) {
+    if ((await inspect(client, 'job', { id })).data.stopping !== true) return true;
     if (performance.now() >= deadline) return false;
     await wait(POLL_MS);
   }

@@ -15,7 +15,7 @@ import { readOrderedCommand } from '@reelhost/daemon/commands/command-order';
 import { LifeLock, LockedError } from '@reelhost/daemon/fs/life-lock';
 import type { JobView } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
-import { requireCurrentRelease, requireStateDir } from '../client/connect/connection.js';
+import { requireStateDir } from '../client/connect/connection.js';
 import { entryOf, inBatches, type JobEntry } from '../client/jobs/history.js';
 import { loadSqlite } from '../client/state-dir/lock-database.js';
 import { readSkippedSteps, skippedStepsText } from '../client/steps/step-replays.js';
@@ -50,7 +50,6 @@ export function hasEnded({ completed_at: completedAt }: JobView): boolean {
 
 /** Applies the edits, and prints nothing. It can be repeated after a lost connection. @throws CommandError */
 export async function applyEdits(client: BrokerClient, edits: readonly Edit[]): Promise<EditOutcome[]> {
-  requireCurrentRelease(client, 'edit');
   const stateDir = requireStateDir(client);
   const lock = await lockEdits(stateDir);
   // Ignore the first Ctrl-C, which would leave commands staged.

@@ -15,7 +15,7 @@ import { programProblem } from '@reelhost/daemon/platform/programs';
 import { shellWord } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { withBroker } from '../client/connect/broker-access.js';
-import { requireCurrentRelease, requireStateDir } from '../client/connect/connection.js';
+import { requireStateDir } from '../client/connect/connection.js';
 import { entryOf, type JobEntry, type JobState } from '../client/jobs/history.js';
 import { actionFilter, type FilterFlags, selectJobs } from '../client/jobs/job-filter.js';
 import { findJobs, shortId } from '../client/jobs/job-ids.js';
@@ -45,7 +45,6 @@ export async function edit(ids: readonly string[], options: EditOptions): Promis
     const stateDir = requireStateDir(client);
     if (!ownsHost(stateDir))
       throw new CommandError(ExitCode.usage, `only the host's owner can edit commands; ${stateDir} is not yours`);
-    requireCurrentRelease(client, 'edit');
     const found = filter ? (await selectJobs(client, { ...filter, states }, runs)).jobs : await findJobs(client, ids);
     return { stateDir, ...(await openJobs(client, found)) };
   });

@@ -6,7 +6,6 @@
 import { hostname } from 'node:os';
 import { isLoopback } from '@reelhost/daemon/net/loopback';
 import { parseStoreEntry } from '@reelhost/daemon/net/store-rule';
-import { requireCurrentUp } from '../client/connect/connection.js';
 import { refuseOldHost } from '../client/health/broker-status.js';
 import { patienceOf } from '../client/host/patience.js';
 import { askUp } from '../client/host/requests.js';
@@ -136,7 +135,7 @@ function readStore(text: string): string {
 }
 
 async function start({ places, say }: JoinRequest, { platform }: Joined, isChanged: boolean): Promise<number> {
-  const { stateDir, file, bridge } = await readConfig(places);
+  const { stateDir, file } = await readConfig(places);
   const running = readUpStatus(stateDir);
   if (running === null || !isUpAlive(running) || running.config === LOCAL_HOST) {
     say('Starting the host. Ctrl-C stops it; "reelhost service install" keeps it running.');
@@ -144,8 +143,6 @@ async function start({ places, say }: JoinRequest, { platform }: Joined, isChang
   }
   const host = await runningUp({ stateDir });
   await refuseOldHost(host.socket);
-  if (bridge?.gateway?.startsWith('ws:') === true && !bridge.insecure_dev)
-    requireCurrentUp(stateDir, 'a gateway without TLS');
   const { alive, state } = await readBridgeStatus(stateDir);
   if (!isChanged && alive && state === 'revoked') {
     // Restart the bridge, because it waits minutes before reconnecting once the gateway has revoked its device. A

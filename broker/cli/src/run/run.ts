@@ -14,7 +14,7 @@ import { shellWord } from '@reelhost/protocol/internal';
 import type { BrokerClient, JobOutcome } from '@reelhost/sdk';
 import { withJobHost } from '../client/caller/enclosing-job.js';
 import { asCommandError } from '../client/connect/broker-access.js';
-import { requireCurrentRelease, requireStateDir } from '../client/connect/connection.js';
+import { requireStateDir } from '../client/connect/connection.js';
 import { keepHost, openHost, untilLost } from '../client/host/local-host.js';
 import { clearFleetOf } from '../client/jobs/cancelled-encode.js';
 import { type JobFlags, jobOptions } from '../client/jobs/job-options.js';
@@ -137,8 +137,6 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
   let finishLog: (() => Promise<boolean>) | undefined;
   try {
     const stateDir = requireStateDir(client);
-    // The executor of an earlier release keeps ffmpeg's log apart from the job's output. A preset shows no log.
-    if (options.wait && command.preset === undefined) requireCurrentRelease(client, "showing ffmpeg's log");
     const begun = options.after === undefined && !isNested ? await findDuplicateWithChunks(client, command) : undefined;
     const newId = newJobId();
     if (begun !== undefined) printNotice(`job ${begun.slice(0, 8)} is already running this command; following it`);

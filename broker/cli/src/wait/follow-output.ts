@@ -2,13 +2,12 @@
  * Implements `reelhost follow` and `submit --follow`. They copy a job's output, and then report its end as `wait` does,
  * but without the result.
  */
-import { accessSync, constants, existsSync } from 'node:fs';
-import { jobFile } from '@reelhost/daemon/encodes/local-run';
+import { accessSync, constants } from 'node:fs';
 import type { BrokerClient, JobHandle, JobOutcome } from '@reelhost/sdk';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';
 import { awaitHost } from '../client/connect/await-host.js';
 import { asCommandError, withBroker } from '../client/connect/broker-access.js';
-import { requireCurrentUp, requireStateDir } from '../client/connect/connection.js';
+import { requireStateDir } from '../client/connect/connection.js';
 import { WaitLimit } from '../client/connect/next-broker.js';
 import type { JobEntry } from '../client/jobs/history.js';
 import { findJob, isSingleJob, shortId } from '../client/jobs/job-ids.js';
@@ -135,8 +134,6 @@ async function finish(id: string, output: OutputFollower, outcome: JobOutcome): 
   // Missing output is an error unless both streams go to a terminal, because a script checks the exit code and would
   // not see the notice about the gap.
   if (!output.hasGap || (process.stdout.isTTY && process.stderr.isTTY)) return ExitCode.done;
-  // The previous release keeps ffmpeg's log in a file that becomes the job's output at the host's next start.
-  if (existsSync(jobFile(output.stateDir, id, 'log'))) requireCurrentUp(output.stateDir, "showing ffmpeg's whole log");
   const advice = 'for large output, let the job write a file';
   throw new CommandError(
     ExitCode.unexpected,

@@ -5,7 +5,6 @@ import { INSPECT_READERS, type InspectReplies } from '@reelhost/protocol/interna
 import { BrokerClient, BrokerError, type ClientOptions, type InspectQuery } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { printNotice } from '../../terminal/terminal.js';
-import { PREVIOUS_RELEASE } from '../../version.js';
 import { isUpAlive, readUpStatus } from '../state-dir/status-file.js';
 import { HostTooOld, isTooOld, lacksCurrentRelease, missingFeatureError } from './older-host.js';
 
@@ -56,15 +55,10 @@ export function requireCurrentRelease({ terms }: Pick<BrokerClient, 'terms'>, fe
   if (lacksCurrentRelease(running)) throw missingFeatureError(running, feature);
   // Check `up` too. If it has restarted its broker since the upgrade, the broker is newer than the rest of the host.
   const stateDir = stateDirOf(terms);
-  if (stateDir !== undefined) requireCurrentUp(stateDir, feature);
-}
-
-/** The part of {@link requireCurrentRelease} that also works while the broker does not answer. */
-export function requireCurrentUp(stateDir: string, feature: string): void {
-  const up = readUpStatus(stateDir);
+  const up = stateDir === undefined ? null : readUpStatus(stateDir);
   if (up === null || !isUpAlive(up)) return;
-  const { version = PREVIOUS_RELEASE } = up;
-  if (lacksCurrentRelease(version)) throw missingFeatureError(version, feature);
+  if (up.version === undefined) throw new HostTooOld();
+  if (lacksCurrentRelease(up.version)) throw missingFeatureError(up.version, feature);
 }
 
 /**

@@ -1,9 +1,9 @@
 /** After an upgrade, the new command meets the old host until that restarts. A proxy makes the host report a version. */
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer, connect as dial } from 'node:net';
 import { join } from 'node:path';
-import { requires, Scope, TestFleet, Tmux } from '@reelhost/fixtures/harness';
+import { requires, Tmux } from '@reelhost/fixtures/harness';
 import { expect, onTestFinished, vi } from 'vitest';
 import { eventually, test } from '../../../tests/owner.js';
 import { PREVIOUS_RELEASE, version } from '../../version.js';
@@ -11,7 +11,7 @@ import { readUpStatus, upStatusFile } from '../state-dir/status-file.js';
 import { connect, requireCurrentRelease } from './connection.js';
 
 const CONFIG = '[[task]]\nname = "note"\ncommand = ["true"]\n';
-const REFUSAL = `the running host is version 0.14.0, and this command (${version}) needs 0.15.0 or later; restart the host`;
+const REFUSAL = `the running host is version 0.15.0, and this command (${version}) needs 0.16.0 or later; restart the host`;
 
 /** Serves the owner's host on another socket, on which it reports `host.reported`. */
 async function hostOf(owner, reported) {
@@ -36,10 +36,10 @@ async function hostOf(owner, reported) {
   return host;
 }
 
-test('a host of 0.14.0 is refused by each way of reaching it, and status and doctor show it', async ({ owner }) => {
+test('a host of 0.15.0 is refused by each way of reaching it, and status and doctor show it', async ({ owner }) => {
   await owner.up(CONFIG);
   const id = await owner.ok('submit', 'note');
-  const host = await hostOf(owner, '0.14.0');
+  const host = await hostOf(owner, '0.15.0');
   owner.write('a.txt', 'a');
   for (const words of [
     ['submit', 'note'],
@@ -51,6 +51,8 @@ test('a host of 0.14.0 is refused by each way of reaching it, and status and doc
     ['schedules'],
     ['pause'],
     ['resume'],
+    ['pause', 'note'],
+    ['edit', '--failed'],
     ['reload'],
     ['restart', 'broker'],
   ]) {
@@ -62,14 +64,14 @@ test('a host of 0.14.0 is refused by each way of reaching it, and status and doc
   const { warnings, work } = JSON.parse((await host.run('status', '--json')).out);
   expect(work.isOpen).toBe(true);
   expect(warnings).toContainEqual(
-    expect.objectContaining({ code: 'host_outdated', message: expect.stringContaining('needs 0.15.0 or later') }),
+    expect.objectContaining({ code: 'host_outdated', message: expect.stringContaining('needs 0.16.0 or later') }),
   );
-  expect((await host.run('doctor')).out).toContain('the running host is version 0.14.0');
+  expect((await host.run('doctor')).out).toContain('the running host is version 0.15.0');
 }, 180_000);
 
-test('leave refuses a host of 0.14.0, and keeps the configuration', async ({ owner }) => {
+test('leave refuses a host of 0.15.0, and keeps the configuration', async ({ owner }) => {
   await owner.up(CONFIG);
-  const host = await hostOf(owner, '0.14.0');
+  const host = await hostOf(owner, '0.15.0');
   const paired = `${CONFIG}[bridge]\ngateway = "wss://127.0.0.1:1"\ndevice_id = "d"\ndevice_key = "d.pem"\n`;
   owner.configure(paired);
   const { code, err } = await owner.spawn('env', `TAY_SOCKET_PATH=${host.socket}`, 'reelhost', 'leave').ended;
@@ -77,9 +79,9 @@ test('leave refuses a host of 0.14.0, and keeps the configuration', async ({ own
   expect(readFileSync(join(owner.dir, 'home/config/config.toml'), 'utf8')).toBe(paired);
 });
 
-test.runIf(requires('program:tmux'))('top refuses a host of 0.14.0', async ({ owner }) => {
+test.runIf(requires('program:tmux'))('top refuses a host of 0.15.0', async ({ owner }) => {
   await owner.up(CONFIG);
-  const host = await hostOf(owner, '0.14.0');
+  const host = await hostOf(owner, '0.15.0');
   const tmux = await Tmux.start({ dir: owner.dir, env: { ...owner.env, SHELL: '/bin/sh' }, columns: 250, rows: 24 });
   try {
     await tmux.press(`reelhost top --socket ${host.socket}; echo "exit $?"`, 'Enter');
@@ -89,9 +91,9 @@ test.runIf(requires('program:tmux'))('top refuses a host of 0.14.0', async ({ ow
   }
 });
 
-test.for([[[]], [['--drain']], [['--now']]])('stop %j stops a host of 0.14.0', async ([flags], { owner }) => {
+test.for([[[]], [['--drain']], [['--now']]])('stop %j stops a host of 0.15.0', async ([flags], { owner }) => {
   await owner.up(CONFIG);
-  const host = await hostOf(owner, '0.14.0');
+  const host = await hostOf(owner, '0.15.0');
   const { code, out } = await host.run('stop', '--wait', '--json', ...flags);
   expect([code, JSON.parse(out).stopped]).toEqual([0, true]);
 });
@@ -106,21 +108,30 @@ test('stop --drain signals a host that takes no requests', async ({ owner }) => 
   });
 });
 
-test('a host of 0.15.0 works', async ({ owner }) => {
+test('a host of 0.16.0 works', async ({ owner }) => {
   await owner.up(CONFIG);
-  const host = await hostOf(owner, '0.15.0');
-  for (const words of [['submit', 'note', '--wait'], ['pause'], ['resume'], ['reload']])
-    expect(await host.run(...words)).toMatchObject({ code: 0 });
-  expect(await host.run('jobs')).toMatchObject({ code: 0, err: expect.stringContaining('is version 0.15.0, older') });
+  const host = await hostOf(owner, '0.16.0');
+  const named = ['pause', 'resume'].map((command) => [command, 'note']);
+  for (const words of [['submit', 'note', '--wait'], ['pause'], ['resume'], ...named, ['edit', '--failed'], ['reload']])
+    expect({ words, ...(await host.run(...words)) }).toMatchObject({ words, code: 0 });
+  expect(await host.run('jobs')).toMatchObject({ code: 0, err: expect.stringContaining('is version 0.16.0, older') });
 });
 
-test('a client that reconnects to a host of 0.14.0 names it and closes', async ({ owner }) => {
+test.runIf(requires('system-ffmpeg'))("run shows ffmpeg's log under a host of 0.16.0", async ({ owner }) => {
+  await owner.up('[[executor]]\nname = "ffmpeg"');
+  const host = await hostOf(owner, PREVIOUS_RELEASE);
+  const ended = await host.run('run', '--', 'ffmpeg', '-f', 'lavfi', '-i', 'sine=d=0.1', 'tone.wav');
+  expect(ended).toMatchObject({ code: 0, err: expect.stringContaining('Stream mapping:') });
+  expect(readFileSync(join(owner.dir, 'tone.wav'), 'latin1')).toMatch(/^RIFF/);
+});
+
+test('a client that reconnects to a host of 0.15.0 names it and closes', async ({ owner }) => {
   await owner.up(CONFIG);
   const host = await hostOf(owner, PREVIOUS_RELEASE);
   const client = await connect(host.socket, 'wait', {});
   const written = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   onTestFinished(() => written.mockRestore());
-  host.reported = '0.14.0';
+  host.reported = '0.15.0';
   host.drop();
   await eventually(async () => expect(written.mock.calls.join()).toContain(REFUSAL));
   await expect(client.inspect('stats')).rejects.toMatchObject({ code: 'client_closed' });
@@ -131,42 +142,14 @@ test('a new feature needs both the broker and `up` of this release', async ({ ow
   const host = await hostOf(owner, PREVIOUS_RELEASE);
   const [previous, current] = await Promise.all([host.socket, owner.places.socket].map((at) => connect(at, 'run', {})));
   onTestFinished(() => Promise.all([previous.close(), current.close()]));
-  const refusal = `the running host is version 0.15.0, and --new needs ${version}; restart the host`;
+  const refusal = `the running host is version 0.16.0, and --new needs ${version}; restart the host`;
   expect(() => requireCurrentRelease(previous, '--new')).toThrow(refusal);
   expect(() => requireCurrentRelease(current, '--new')).not.toThrow();
-  const refused = { code: 4, err: expect.stringContaining(`needs ${version}`) };
-  expect(await host.run('edit', '--failed')).toMatchObject(refused);
-  // A named pause asks only `up` if the broker takes more than a second to answer.
-  await eventually(async () => expect(await host.run('resume', 'note')).toMatchObject(refused));
-  await withoutStatusFields(owner, 'version');
-  expect(() => requireCurrentRelease(current, '--new')).toThrow(refusal);
-  for (const words of [['note'], ['--queue', 'cnn']]) expect(await owner.run('pause', ...words)).toMatchObject(refused);
-  expect(await owner.status()).toMatchObject({ work: { isOpen: true }, pauses: [] });
-});
-
-test("follow asks for a restart if only the previous release's file has a job's whole log", async ({ owner }) => {
-  await owner.up(CONFIG);
-  // A result holds only a part of this output, as it does of a long log of ffmpeg.
-  const id = await owner.ok('submit', '--', 'seq', '100000');
-  await owner.ok('wait', id);
   const { stateDir } = owner.places;
-  rmSync(join(stateDir, 'output', id), { recursive: true });
-  await withoutStatusFields(owner, 'version');
-  expect(await owner.run('follow', id)).toMatchObject({ code: 1, err: expect.stringContaining('is incomplete') });
-  mkdirSync(join(stateDir, 'orders'), { recursive: true });
-  writeFileSync(join(stateDir, 'orders', `${id}.log`), '');
-  expect(await owner.run('follow', id)).toMatchObject({ code: 4, err: expect.stringContaining('restart the host') });
+  await owner.ok('submit', 'note', '--wait');
+  writeFileSync(upStatusFile(stateDir), JSON.stringify({ ...readUpStatus(stateDir), version: PREVIOUS_RELEASE }));
+  expect(() => requireCurrentRelease(current, '--new')).toThrow(refusal);
 });
-
-test('join asks for a restart, because the previous `up` cannot reload a gateway without TLS', async ({ owner }) => {
-  const scope = new Scope();
-  onTestFinished(() => scope.close());
-  const [fleet] = await Promise.all([TestFleet.start(scope), owner.up(CONFIG)]);
-  const { joinCode } = (await fleet.call('POST', '/invitations', {})).body;
-  const joinGateway = () => owner.spawn('env', 'REELHOST_SANDBOX=auto', 'reelhost', 'join', fleet.url, joinCode).ended;
-  await withoutStatusFields(owner, 'version');
-  expect(await joinGateway()).toMatchObject({ code: 4, err: expect.stringContaining('restart the host') });
-}, 180_000);
 
 test("another maker's broker, which reports no version, is not taken for an old host", async ({ owner }) => {
   const tay = createServer((peer) =>

@@ -7,7 +7,7 @@ import { TOKEN_FILE_VARIABLE } from '@reelhost/daemon/tasks/offers';
 import { bytesOf, fitStem } from '@reelhost/media/internal';
 import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
-import { inspect, requireCurrentRelease } from '../../client/connect/connection.js';
+import { inspect } from '../../client/connect/connection.js';
 import { type HostChoice, openHost } from '../../client/host/local-host.js';
 import { type JobFlags, jobName, jobOptions, submitter } from '../../client/jobs/job-options.js';
 import { fillIn, findPreset, type PresetFlags, presetOrder } from '../../config/presets.js';
@@ -98,22 +98,11 @@ function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
     async submit(client, { id, file: { path, mark, name }, out, outName, results, needsBackup, inherited }) {
       const argv = fillIn(template, path, join(out, fitOutName(outName, template)));
       const keepsNothing = flags.backup === false;
-      const mustKeep = needsBackup || (!keepsNothing && !keepsEveryResult(client));
-      const found = { path, mark, results, needsBackup: mustKeep, keepsNothing, inherited, outFolder: out };
+      const found = { path, mark, results, needsBackup, keepsNothing, inherited, outFolder: out };
       const command = { argv, cwd: out, found, preset, ...damage, ...distribution };
       return submit(client, command, id, { ...(await jobOptions(client, flags)), name: jobName(name) });
     },
   };
-}
-
-/** The executor of a running 0.15.0 host keeps what it replaces only if `needsBackup` is set. */
-function keepsEveryResult(client: BrokerClient): boolean {
-  try {
-    requireCurrentRelease(client, 'a spare copy');
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 function templateOf(words: readonly string[], preset: string | undefined): readonly string[] {
