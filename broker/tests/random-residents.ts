@@ -204,7 +204,7 @@ export class RandomResidents {
       ...work.flatMap((each) => each.units.filter((unit) => !isLent(each, unit))),
       ...(this.#relay === 'holding' ? ['0'] : []),
     ];
-    assert(fits(held, countShares([...this.#gpus, 'd'])), 'a unit has more holders than shares');
+    assert(fits(countShares(held), countShares([...this.#gpus, 'd'])), 'a unit has more holders than shares');
     if (this.shares !== undefined && this.#checked < this.starts + this.loads) this.#checkShares();
     if (this.#relay === 'holding') assert.equal(countShares(held).get('0'), 1, 'a client shares its unit');
     const alone = work.find(
@@ -224,7 +224,7 @@ export class RandomResidents {
     const { holders } = resources.find(({ name }) => name === 'gpu');
     for (const { count, units } of holders) assert.equal(units.length, count, 'a share has no unit');
     const held = holders.flatMap(({ units }) => units);
-    assert(fits(held, countShares(this.#gpus)), 'a unit is overfull');
+    assert(fits(countShares(held), countShares(this.#gpus)), 'a unit is overfull');
   }
 
   #fewestUnits(count: number): number {

@@ -1,38 +1,6 @@
-/** Units that the policy lists several times. */
+/** Units that have several shares. */
 import { describe, expect, it } from 'vitest';
-import { ResidentHost } from '../../tests/resident-host.js';
-
-const TWO_EACH = ['0', '0', '1', '1'];
-
-class Host extends ResidentHost {
-  constructor(gpu = TWO_EACH, residents = {}) {
-    super(residents, { units: { gpu } });
-    this.executor('t', { max_concurrency: 16 });
-    this.workOff();
-  }
-
-  use(gpu = 1, options = {}, task = 't') {
-    return this.submit(task, { uses: { gpu }, timeout_ms: 600_000, ...options });
-  }
-
-  /** Submits a job for each count, and returns their ids. */
-  fill(...counts) {
-    const ids = counts.map((count) => this.use(count));
-    this.started();
-    return ids;
-  }
-
-  /** The units of each job, or `-` if it has none. */
-  where(...ids) {
-    return ids.map((id) => this.job(id).units?.gpu.join() ?? '-').join(' ');
-  }
-
-  hold(unit, more = {}) {
-    this.alive.add(7);
-    const fields = { hold_id: 'h', name: 'relay', uses: ['gpu'], units: { gpu: [unit] }, timeout_ms: 60_000, pid: 7 };
-    return this.ask('hold', { ...fields, ...more }).state;
-  }
-}
+import { ShareHost as Host, TWO_EACH } from '../../tests/share-host.js';
 
 it('gives a job the unit with the most free shares, also after a restart', () => {
   const h = new Host(['0', '1', '1', '1', '0']);
@@ -49,6 +17,7 @@ it.each([
   [TWO_EACH, [3, 1, 1], '0,1 1 -'],
   [TWO_EACH, [1, 2, 1], '0 1 0'],
   [['0', '1', '1'], [1, 2, 1], '1 - 0'],
+  [{ a: 24, b: 300 }, [25, 275, 20, 5], 'b b a -'],
 ])('in %j, the counts %j get the units %s', (gpu, counts, units) => {
   const h = new Host(gpu);
   expect(h.where(...h.fill(...counts))).toBe(units);
@@ -62,18 +31,6 @@ it('names each unit once to the executor, and counts shares in the view of the r
   expect(h.ask('inspect', { what: 'resources' }).data.resources).toMatchObject([
     { capacity: 4, used: 3, holders: [{ count: 3, units: ['0', '0', '1'] }] },
   ]);
-});
-
-it('a job waits for a whole unit and claims it, while small jobs go on using the other', () => {
-  const h = new Host();
-  const [first, second, whole, small, late] = h.fill(1, 1, 2, 1, 1);
-  expect(h.where(first, second, whole, small, late)).toBe('0 1 - 1 -');
-  expect(h.job(late).waiting).toMatchObject({
-    reason: 'resource',
-    message: expect.stringContaining(`behind job ${whole}`),
-  });
-  expect([h.finish(second), h.where(late)]).toEqual([[late], '1']);
-  expect([h.finish(first), h.where(whole)]).toEqual([[whole], '0']);
 });
 
 it.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12])(

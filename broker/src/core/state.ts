@@ -89,7 +89,7 @@ export class Core {
   /** The executions that only wait for other jobs. */
   readonly coordinators = new Set<Execution>();
   /** The resources that waiting jobs reserved in the last dispatch, so that later jobs cannot take them. */
-  claims: { readonly job: Job; readonly needs: Needs; readonly peer: Peer }[] = [];
+  claims: { readonly job: Job; readonly needs: Needs; readonly peer: Peer; readonly keeps?: string | undefined }[] = [];
   /** The timer of the next check for jobs that deadlock each other, or null if no check is scheduled. */
   deadlockCheck: Timer | null = null;
   policy: Policy;

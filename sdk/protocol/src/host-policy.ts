@@ -19,6 +19,9 @@ export type ResourceCounts = Readonly<Record<string, number>>;
 /** Names of units by resource name. */
 export type ResourceUnits = Readonly<Record<string, readonly string[]>>;
 
+/** A resource's named units: a list that names a unit once for each of its shares, or the shares by unit. */
+export type UnitShares = readonly string[] | Readonly<Record<string, number>>;
+
 /**
  * A unit's name has no comma, because programs receive several units joined by commas. It has no leading dash, because
  * a program may receive it as an argument.
@@ -111,8 +114,8 @@ export const SUPERVISOR_RUNTIME_ID = 'reelhost-up';
 /** The content of a policy file. */
 export interface HostPolicy {
   readonly resources?: ResourceCounts | undefined;
-  /** Further resources, whose units have names. A unit has one share for each time that it is listed. */
-  readonly units?: ResourceUnits | undefined;
+  /** Further resources, whose units have names. */
+  readonly units?: Readonly<Record<string, UnitShares>> | undefined;
   /** How many jobs of a queue may run at once, by its name. An entry overrides the broker's `--queue`. */
   readonly queues?: Readonly<Record<string, number>> | undefined;
   /** The rules by task key. `retries` is the default for jobs that specify none. */
@@ -183,16 +186,31 @@ export function unitsFault(units: unknown): string | undefined {
   return undefined;
 }
 
+function unitSharesFault(units: unknown): string | undefined {
+  if (!isTable(units)) return unitsFault(units);
+  if (Object.values(units).every((count) => isCount(count, MAX_RESOURCE_COUNT))) return unitsFault(Object.keys(units));
+  return `must give each unit 1 to ${MAX_RESOURCE_COUNT} shares, such as {"0": 24, "1": 80}`;
+}
+
+/** The number of shares by unit, in the order of the units. */
+export function sharesByUnit(units: UnitShares): Map<string, number> {
+  if (!Array.isArray(units)) return new Map(Object.entries(units));
+  const shares = new Map<string, number>();
+  for (const unit of units) shares.set(unit, (shares.get(unit) ?? 0) + 1);
+  return shares;
+}
+
 /** How much of each resource a host has. Named units count by their shares. */
 export function capacityOf({ resources = {}, units = {} }: Pick<HostPolicy, 'resources' | 'units'>): ResourceCounts {
-  return { ...resources, ...Object.fromEntries(Object.entries(units).map(([name, list]) => [name, list.length])) };
+  const totalOf = (each: UnitShares): number => [...sharesByUnit(each).values()].reduce((sum, count) => sum + count, 0);
+  return { ...resources, ...Object.fromEntries(Object.entries(units).map(([name, each]) => [name, totalOf(each)])) };
 }
 
 function readCapacity(counted: unknown, units: unknown): ResourceCounts | string {
   if (!isTable(counted)) return 'resources must be an object';
   if (!isTable(units)) return 'units must be an object';
   for (const [name, list] of Object.entries(units)) {
-    const fault = Object.hasOwn(counted, name) ? 'is in resources too' : unitsFault(list);
+    const fault = Object.hasOwn(counted, name) ? 'is in resources too' : unitSharesFault(list);
     if (fault !== undefined) return `units.${name} ${fault}`;
   }
   return readCounts(Object.entries(capacityOf({ resources: counted, units } as HostPolicy)));

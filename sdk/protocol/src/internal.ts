@@ -4,7 +4,15 @@ export type { DependencyView, EndedJobs } from './broker-messages.js';
 export { isName } from './enqueue-options.js';
 export { rawMemberOf } from './envelope.js';
 export * from './full-disk.js';
-export { capacityOf, LOAD_WITHIN_MS, type ResourceUnits, SUPERVISOR_RUNTIME_ID, unitsFault } from './host-policy.js';
+export {
+  capacityOf,
+  LOAD_WITHIN_MS,
+  type ResourceUnits,
+  SUPERVISOR_RUNTIME_ID,
+  sharesByUnit,
+  type UnitShares,
+  unitsFault,
+} from './host-policy.js';
 export * from './inspection-replies.js';
 export * from './job-kinds.js';
 export * from './job-labels.js';

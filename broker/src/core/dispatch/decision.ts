@@ -31,6 +31,8 @@ export interface Round {
   readonly withheld: WithheldJobs;
   /** The resources requested by the jobs that cannot start until a resident executor has been evicted. */
   readonly demands: Demand[];
+  /** The queues whose next job has been considered, and waits. */
+  readonly waitingQueues: Set<string>;
 }
 
 /** The executor that is to get a job, and the job's needs on that executor. */

@@ -16,12 +16,12 @@ import { Heap } from '../model/heap.js';
 import { type Job, moveJob } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
 import { PLAIN_DECLARATION } from '../model/peer.js';
-import type { Lane } from '../model/ready-lanes.js';
+import { AWAITED, type Lane } from '../model/ready-lanes.js';
 import { limitOf, timeoutOf } from '../model/run-limit.js';
 import { stepTitle } from '../model/step-record.js';
 import { Budget } from '../sharing/budget.js';
 import { type Demand, evictFor } from '../sharing/eviction.js';
-import { activeWaitersOf, dueAwaitedJobs, waitersOf } from '../sharing/nested-waits.js';
+import { activeWaitersOf, dueAwaitedJobs, dueJobsAwaitedByAnyone, waitersOf } from '../sharing/nested-waits.js';
 import { termsOf } from '../sharing/policy.js';
 import { beginLoad, mayLoad, reconcileResidents, unloadUnused } from '../sharing/residents.js';
 import { hasOwners } from '../sharing/servers.js';
@@ -29,14 +29,14 @@ import { requestStart, standInForPaused } from '../sharing/standby.js';
 import { orderOfRound, residentOf } from '../sharing/turns.js';
 import { after, type Core, hostTime } from '../state.js';
 import { findDeadlock } from '../steps/deadlock.js';
-import { ancestorsOf, lendersAmong, takeResources } from '../steps/lending.js';
+import { ancestorsOf, takeResources } from '../steps/lending.js';
 import { parentExecutionOf } from '../steps/step-records.js';
+import { claim } from './claims.js';
 import { type Decision, decide, type Head, type Reserved, type Round } from './decision.js';
 import { sendExecute } from './execute-message.js';
 import { beginFirstStarts, queueFirstStarts } from './first-starts.js';
 import { discoverLateTasks } from './late-tasks.js';
 import { awaitCopies } from './pinned-sources.js';
-import type { Placement } from './placement.js';
 import { applyTransition, awaitSecrets, brokerError, jobDue } from './settlement.js';
 import { limitTime } from './time-limits.js';
 import { WithheldJobs } from './withheld-jobs.js';
@@ -101,9 +101,16 @@ function runRound(core: Core, demands: Demand[]): Reserved[] {
   const heads = servedHeads(core);
   if (heads.items.length === 0) return [];
   const budget = new Budget(core);
-  const round: Round = { budget, reserved: [], withheld: new WithheldJobs(core, budget), demands };
+  const withheld = new WithheldJobs(core, budget);
+  const round: Round = { budget, reserved: [], withheld, demands, waitingQueues: new Set() };
+  const blocked = new Set<string>();
   for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
-    const next = applyDecision(core, round, head, decide(core, round, head));
+    if (blocked.has(head.lane.kin)) continue;
+    const decision = decide(core, round, head);
+    const next = applyDecision(core, round, head, decision);
+    // Only a kept unit lets awaited jobs pass an equal job. Otherwise they stay behind it, and claim nothing.
+    const isKept = decision.kind === 'wait' && decision.placement.blocker === 'kept';
+    if (next === 'otherLanes' && !isKept) blocked.add(head.lane.kin);
     if (next === 'newRound') break;
     if (next === 'nextJob') pushHead(core, heads, head.lane);
   }
@@ -124,14 +131,14 @@ function applyDecision(core: Core, round: Round, { lane, job }: Head, decision: 
       return 'newRound';
     case 'wait':
       if (job.step !== null) checkDeadlockSoon(core);
-      claim(core, job, decision.placement, budget);
+      claim(core, round, job, decision.placement);
       return 'otherLanes';
     case 'evict':
       round.demands.push(decision.demand);
-      claim(core, job, { ...decision, blocker: 'resource' }, budget);
+      claim(core, round, job, { ...decision, blocker: 'resource' });
       return 'otherLanes';
     case 'awaitSlot':
-      claim(core, job, { ...decision, blocker: 'slot' }, budget);
+      claim(core, round, job, { ...decision, blocker: 'slot' });
       return 'otherLanes';
     case 'reserve':
       reserve(core, round, { lane, job, peer: decision.peer }, decision.needs);
@@ -171,13 +178,14 @@ function reserve(core: Core, round: Round, reserved: Reserved, needs: Needs | nu
 }
 
 /**
- * During a pause or a drain, moves the jobs that running jobs wait for into separate lanes, so that they are not stuck
- * behind a job that may not start.
+ * Moves the jobs that running jobs wait for into separate lanes, so that they are not stuck behind a job that may not
+ * start. That matters during a pause or a drain, and wherever a unit can be kept for a job.
  */
 function separateAwaitedJobs(core: Core): void {
   let isHeld = core.isPaused || core.pauses.length > 0 || core.policy.draining;
   for (const { draining } of core.policy.executors.values()) isHeld ||= draining === true;
   const groups = new Map<Job, string>();
+  for (const job of core.policy.divided.size > 0 ? dueJobsAwaitedByAnyone(core) : []) groups.set(job, AWAITED);
   for (const job of isHeld ? dueAwaitedJobs(core) : []) {
     const waiters = [waitersOf(core, job), activeWaitersOf(core, job)];
     groups.set(job, waiters.map((runs) => runs.map((run) => run.job.id).join()).join(';'));
@@ -198,22 +206,6 @@ function holdBack(core: Core, job: Job): void {
   moveJob(job, 'scheduled');
   if (core.outages.probeBefore(job) !== undefined) core.outages.hold(job);
   else if (job.blockers === 0) job.timer = after(core, POLL_MS, () => jobDue(core, job));
-}
-
-/**
- * Sets a waiting job's resources aside, so that later jobs cannot take them.
- *
- * A job that only waits for a slot of its executor or queue normally claims nothing. It does claim if it is exclusive,
- * or has been short of resources before. Otherwise later jobs could starve it, by taking the slot whenever the
- * resources are free, and the resources whenever the slot is free.
- */
-function claim(core: Core, job: Job, { blocker, needs, peer }: Placement, budget: Budget): void {
-  if (needs === null || peer === null || lendersAmong(ancestorsOf(core, job), needs).length > 0) return;
-  if (blocker === 'resource' || blocker === 'host') job.isClaiming = true;
-  else if (blocker !== 'slot' && blocker !== 'queue') return;
-  if (!job.isClaiming && !needs.exclusive) return;
-  budget.take(needs, job);
-  core.claims.push({ job, needs, peer });
 }
 
 /**

@@ -5,7 +5,7 @@
  * while its last report is flushed.
  */
 
-import { MAX_RESUME_ENTRIES, usesFault } from '@reelhost/protocol';
+import { MAX_RESUME_ENTRIES, usesFault, wholeOfQueue } from '@reelhost/protocol';
 import { cleansUpAfter } from '../jobs/dependencies.js';
 import { delaysFollowers } from '../jobs/holds.js';
 import { mayServe } from '../jobs/ownership.js';
@@ -34,6 +34,7 @@ import { pausesOn } from './named-pauses.js';
  * - `parent`: the executor of one of a step's ancestors is disconnected, so that ancestor may no longer run
  * - `loan`: a step needs resources that its ancestors cannot lend it (see `loanFault`)
  * - `capacity`: the host has fewer resources than the job needs
+ * - `kept`: the job fits, but only on a unit that is kept for an earlier job (see sharing/share-plan.ts)
  */
 const BLOCKERS = [
   'executor',
@@ -46,6 +47,7 @@ const BLOCKERS = [
   'slot',
   'host',
   'resource',
+  'kept',
 ] as const;
 type Blocker = (typeof BLOCKERS)[number];
 
@@ -79,6 +81,7 @@ export function findPlacement(
     blocker ??= hasCapacity(core, job, peer, mayPrefetch) ? null : 'slot';
     if (isStep) blocker ??= stepShortage(core, ancestors, needs) ?? shortageInQueue(core, job, needs, budget);
     else if (needs !== null || !endsSession(job)) blocker ??= budget.lack(needs, job);
+    if (blocker === null && budget.keeperBefore(needs, job) && !isAwaited(core, job)) blocker = 'kept';
     if (blocker === 'slot') budget.awaited.add(peer);
     if (blocker === null) {
       if (best.blocker !== null || comesBefore(core, peer, best.peer)) best = { blocker, peer, needs };
@@ -87,6 +90,14 @@ export function findPlacement(
     }
   }
   return best;
+}
+
+/**
+ * Whether a running job waits for this one, as for its step or its part. No unit is kept from such a job, because the
+ * running job may hold a share of that unit until then.
+ */
+function isAwaited(core: Core, job: Job): boolean {
+  return core.lanes.isAwaited(job) || core.jobs.get(wholeOfQueue(job.definition.queue) ?? '')?.state === 'executing';
 }
 
 /** The job's demand for resources, if a resident executor must exit before the job can start. Otherwise null. */

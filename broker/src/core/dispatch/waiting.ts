@@ -7,12 +7,13 @@ import { isBehind } from '../jobs/pacing.js';
 import { isAhead, NO_JOB } from '../model/hold.js';
 import { isFinal, type Job, runsBefore } from '../model/job.js';
 import { countOf, type Needs } from '../model/needs.js';
+import { listShares } from '../model/shares.js';
 import { expectedEnd } from '../model/timers.js';
 import { Budget } from '../sharing/budget.js';
 import { keeperOf } from '../sharing/kept-ops.js';
 import { needsOn, queueLimit } from '../sharing/policy.js';
 import { hasOwners } from '../sharing/servers.js';
-import { countedNeeds, lenderOf, ownUnits } from '../sharing/units.js';
+import { countedNeeds, lenderOf, ownShares } from '../sharing/units.js';
 import type { Core } from '../state.js';
 import { ancestorsOf, lendersAmong, scarceForStep, stepShortage } from '../steps/lending.js';
 import { missingReportText } from './missing-reports.js';
@@ -130,6 +131,11 @@ function blockerView(core: Core, job: Job): WaitingView {
         resources,
       };
     }
+    case 'kept': {
+      const { keeper, name } = budget.keeperBefore(needs, job) as { keeper: Job; name: string };
+      const message = `resource ${name}, behind job ${keeper.id}, which gets the first unit that has room for it`;
+      return { reason: 'resource', message, jobs: [keeper.id], resources: [name] };
+    }
     case 'slot':
     case null:
       if (core.residents.get(peer?.name ?? '')?.load?.state === 'loading')
@@ -149,7 +155,7 @@ function pausesBehind(core: Core, job: Job, { blocker, peer }: Placement): reado
 /** The capacity that running work and earlier jobs leave for this job. Clients that wait for a hold are not counted. */
 function budgetBefore(core: Core, job: Job): Budget {
   const budget = new Budget(core);
-  for (const claim of core.claims) if (runsBefore(claim.job, job)) budget.take(claim.needs, claim.job);
+  for (const claim of core.claims) if (runsBefore(claim.job, job)) budget.claim(claim);
   return budget;
 }
 
@@ -210,7 +216,8 @@ export function resourcesView(core: Core): ResourcesView {
   const resources = Object.entries(core.policy.resources).map(([name, capacity]) => {
     const demand = demandView(core, lanes, ({ uses }) => countOf(uses, name), name);
     const used = demand.holders.reduce((sum, { count }) => sum + count, 0);
-    return { name, capacity, units: core.policy.units.get(name), used, ...demand };
+    const shares = core.policy.units.get(name);
+    return { name, capacity, units: shares && listShares(shares), used, ...demand };
   });
   return { resources, host: demandView(core, lanes, ({ exclusive }) => Number(exclusive)), ...loadsView(core) };
 }
@@ -221,7 +228,7 @@ function demandView(core: Core, lanes: readonly Waiters[], amountOf: (needs: Nee
     const isLent = name !== '' && lenderOf(core, terms) !== undefined;
     const count =
       terms.needs === null || isLent ? 0 : amountOf(terms.needs) - countOf(terms.needs.shared?.uses ?? {}, name);
-    const held = ownUnits(core, terms, name);
+    const held = listShares(ownShares(core, terms, name));
     const units = held.length === 0 ? undefined : held;
     return count === 0 ? [] : { job_id, task, executor: terms.name ?? runtimeId, pid, count, units, since, stopping };
   });

@@ -15,7 +15,7 @@ import { Hold, NO_JOB, type Position } from '../model/hold.js';
 import { type ExecutionTerms, NO_TERMS } from '../model/job.js';
 import { unitsOf, type Wanted } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
-import { fits } from '../model/shares.js';
+import { fits, listShares } from '../model/shares.js';
 import { blockingResidents, type Demand, evictFor } from '../sharing/eviction.js';
 import { budgetAt, dropPositions, keepPositions, positionsOf } from '../sharing/hold-positions.js';
 import { freeShares, wholeUnits } from '../sharing/units.js';
@@ -80,8 +80,8 @@ export function clientLeft(core: Core, { hold }: Peer): void {
 function demandOf(core: Core, request: Request): Demand {
   const named = Object.keys(request.uses).flatMap((name) => {
     const chosen = unitsOf(request.units, name);
-    const units = chosen.length > 0 ? chosen : core.policy.units.get(name);
-    return units === undefined ? [] : [[name, wholeUnits(core, name, units)] as const];
+    const units = chosen.length > 0 ? chosen : core.policy.units.get(name)?.keys();
+    return units === undefined ? [] : [[name, listShares(wholeUnits(core, name, units))] as const];
   });
   const uses = { ...request.uses, ...Object.fromEntries(named.map(([name, units]) => [name, units.length])) };
   return { needs: { uses, exclusive: false }, units: named.length === 0 ? undefined : Object.fromEntries(named) };
@@ -111,7 +111,7 @@ function evictBlockingResidents(core: Core, demand: Demand): string | null {
 function takenUnit(core: Core, { units = {} }: Demand): string | null {
   for (const [name, wanted] of Object.entries(units)) {
     const free = freeShares(core, name);
-    const taken = wanted.find((unit) => !fits(wholeUnits(core, name, [unit]), free));
+    const taken = [...new Set(wanted)].find((unit) => !fits(wholeUnits(core, name, [unit]), free));
     if (taken !== undefined) return `resource ${name} has no free unit ${taken}`;
   }
   return null;

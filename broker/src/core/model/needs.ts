@@ -6,7 +6,8 @@ import {
   readUses,
   type TaskPolicy,
 } from '@reelhost/protocol';
-import { capacityOf, type ResourceUnits } from '@reelhost/protocol/internal';
+import { capacityOf, type ResourceUnits, sharesByUnit } from '@reelhost/protocol/internal';
+import { countShares, type Shares } from './shares.js';
 
 /** The resources that work uses, and whether it needs the whole host. Work without needs has null instead. */
 export interface Needs {
@@ -34,6 +35,10 @@ export function unitsOf(units: ResourceUnits | undefined, name: string): readonl
   return units !== undefined && Object.hasOwn(units, name) ? (units[name] as readonly string[]) : [];
 }
 
+export function sharesOf(units: ResourceUnits | undefined, name: string): Shares {
+  return countShares(unitsOf(units, name));
+}
+
 /**
  * Merges the needs of a job, its task or its executor. They describe the same work, so the larger count applies and not
  * the sum.
@@ -53,7 +58,9 @@ export function ownCount({ uses, shared }: Needs, name: string): number {
 
 /** The names of the resources in which `a` and `b` have a unit in common. */
 export function sharedUnits(a: ResourceUnits | undefined, b: ResourceUnits | undefined): string[] {
-  return Object.keys(a ?? {}).filter((name) => unitsOf(a, name).some((unit) => unitsOf(b, name).includes(unit)));
+  return Object.keys(a ?? {}).filter((name) =>
+    [...sharesOf(a, name).keys()].some((unit) => sharesOf(b, name).has(unit)),
+  );
 }
 
 export type Rules = ExecutorPolicy & { readonly needs: Needs | null; readonly retries?: number | undefined };
@@ -64,7 +71,9 @@ export const NO_RULES: Rules = { needs: null };
 export class Policy {
   /** The capacity of each resource, including the resources whose units have names. */
   readonly resources: ResourceCounts;
-  readonly units: ReadonlyMap<string, readonly string[]>;
+  readonly units: ReadonlyMap<string, Shares>;
+  /** The resources that have a unit with several shares. */
+  readonly divided: ReadonlySet<string>;
   readonly queues: ReadonlyMap<string, number>;
   readonly draining: boolean;
   readonly startsOwnJobs: boolean;
@@ -83,7 +92,10 @@ export class Policy {
     executors = {},
   }: HostPolicy) {
     this.resources = capacityOf({ resources, units });
-    this.units = new Map(Object.entries(units));
+    this.units = new Map(Object.entries(units).map(([name, each]) => [name, sharesByUnit(each)]));
+    this.divided = new Set(
+      [...this.units].flatMap(([name, { size }]) => (size < countOf(this.resources, name) ? name : [])),
+    );
     this.queues = new Map(Object.entries(queues));
     this.draining = draining;
     this.startsOwnJobs = starts_own_jobs;

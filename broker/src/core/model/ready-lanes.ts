@@ -20,11 +20,16 @@ export interface Route {
   readonly op: string | null;
 }
 
+/** The group of awaited jobs whose only difference from other jobs is that no unit is kept from them. */
+export const AWAITED = 'awaited';
+
 export class Lane {
   readonly jobs = new Heap<Job>(runsBefore);
 
   constructor(
     readonly key: string,
+    /** The key that this lane would have without the group {@link AWAITED}. */
+    readonly kin: string,
     readonly task: string,
     readonly route: Route,
   ) {}
@@ -89,6 +94,11 @@ export class ReadyLanes {
     }
   }
 
+  /** Whether the last {@link regroup} gave the job a group, which it does only if a running job waits for it. */
+  isAwaited(job: Job): boolean {
+    return this.#groups.has(job);
+  }
+
   /** Adds a job that has waited before, at its old position. */
   insert(job: Job, route: Route): void {
     job.isInLane = true;
@@ -136,10 +146,11 @@ export class ReadyLanes {
       (job.isPrivate || hasCommandOrder(job.id) ? 8 : 0) +
       (job.isReserved ? 16 : 0);
     const group = this.#groups.get(job) ?? '';
-    const key = `${queue}\0${task}\0${pin ?? ''}\0${group}\0${flags}${needs === null ? '' : JSON.stringify(needs)}${op === null ? '' : `\0${op}`}`;
+    const common = `${queue}\0${task}\0${pin ?? ''}\0${flags}${needs === null ? '' : JSON.stringify(needs)}${op === null ? '' : `\0${op}`}`;
+    const key = `${group}\0${common}`;
     const known = this.#lanes.get(key);
     if (known !== undefined) return known;
-    const lane = new Lane(key, task, route);
+    const lane = new Lane(key, group === AWAITED ? `\0${common}` : key, task, route);
     this.#lanes.set(key, lane);
     const siblings = this.#byTask.get(task);
     if (siblings === undefined) this.#byTask.set(task, new Set([lane]));

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { chooseShares, countShares, fits } from './shares.js';
+import { chooseShares, fits, possibleUnits, totalShares } from './shares.js';
 
 it('chooses as few units as a search of all sets needs, and finds free shares on so few whenever there are any', () => {
   let seed = 1;
@@ -16,11 +16,13 @@ it('chooses as few units as a search of all sets needs, and finds free shares on
     const sets = Array.from({ length: 2 ** units.length }, (_, bits) => units.filter((_, at) => bits & (1 << at)));
     const fewest = Math.min(...sets.filter((set) => sum(set, all) >= count).map((set) => set.length));
     const chosen = chooseShares(all, free, count);
-    expect([chosen.length, countShares(chosen).size, fits(chosen, all), fits(chosen, free)], `round ${round}`).toEqual([
+    expect([totalShares(chosen), chosen.size, fits(chosen, all), fits(chosen, free)], `round ${round}`).toEqual([
       count,
       fewest,
       true,
       sets.some((set) => set.length === fewest && sum(set, free) >= count),
     ]);
+    const possible = sets.filter((set) => set.length === fewest && sum(set, all) >= count).flat();
+    expect(new Set(possibleUnits(all, count)), `round ${round}`).toEqual(new Set(possible));
   }
 });

@@ -1,15 +1,23 @@
 /**
- * Counts and chooses the shares of named units. A unit has one share for each time that the policy lists it. A list of
- * shares names a unit once for each share, as in `["0", "0", "1"]`.
+ * Counts and chooses the shares of named units. The broker computes with a number for each unit. Stored terms and
+ * messages have a list of shares instead, which names a unit once for each share, as in `["0", "0", "1"]`.
  */
-import type { ResourceUnits } from '@reelhost/protocol/internal';
+import { type ResourceUnits, sharesByUnit } from '@reelhost/protocol/internal';
 
 /** The number of shares by unit, in order of preference. Among free shares, an overfull unit has a negative number. */
 export type Shares = ReadonlyMap<string, number>;
 
+export const NO_SHARES: Shares = new Map();
+
+/** Each round reads the list of each running job, and such a list never changes. */
+const counted = new WeakMap<readonly string[], Shares>();
+
 export function countShares(list: readonly string[]): Shares {
-  const shares = new Map<string, number>();
-  for (const unit of list) shares.set(unit, (shares.get(unit) ?? 0) + 1);
+  if (list.length === 0) return NO_SHARES;
+  const known = counted.get(list);
+  if (known !== undefined) return known;
+  const shares = sharesByUnit(list);
+  counted.set(list, shares);
   return shares;
 }
 
@@ -18,14 +26,43 @@ export function listShares(shares: Shares): string[] {
   return [...shares].flatMap(([unit, count]) => Array<string>(Math.max(0, count)).fill(unit));
 }
 
-/** Subtracts a list of shares. Those of a unit that `shares` lacks are ignored. */
-export function without(shares: Shares, taken: readonly string[]): Shares {
-  const counts = countShares(taken);
-  return new Map([...shares].map(([unit, count]) => [unit, count - (counts.get(unit) ?? 0)]));
+/** The number of shares, without those of overfull units. */
+export function totalShares(shares: Shares): number {
+  let total = 0;
+  for (const count of shares.values()) total += Math.max(0, count);
+  return total;
 }
 
-export function fits(wanted: readonly string[], free: Shares): boolean {
-  return [...countShares(wanted)].every(([unit, count]) => count <= (free.get(unit) ?? 0));
+export function sumShares(all: Iterable<Shares>): Shares {
+  const sum = new Map<string, number>();
+  for (const shares of all) for (const [unit, count] of shares) sum.set(unit, (sum.get(unit) ?? 0) + count);
+  return sum;
+}
+
+/** Subtracts shares. Those of a unit that `shares` lacks are ignored. */
+export function without(shares: Shares, taken: Shares): Shares {
+  if (taken.size === 0) return shares;
+  const left = new Map<string, number>();
+  for (const [unit, count] of shares) left.set(unit, count - (taken.get(unit) ?? 0));
+  return left;
+}
+
+/** Up to `wanted` of the shares, from the first unit on. */
+export function firstShares(shares: Shares, wanted: number): Shares {
+  const first = new Map<string, number>();
+  let left = wanted;
+  for (const [unit, count] of shares) {
+    if (left <= 0) break;
+    if (count <= 0) continue;
+    first.set(unit, Math.min(left, count));
+    left -= count;
+  }
+  return first;
+}
+
+export function fits(wanted: Shares, free: Shares): boolean {
+  for (const [unit, count] of wanted) if (count > (free.get(unit) ?? 0)) return false;
+  return true;
 }
 
 /** Names each unit once, as programs and users see it. */
@@ -42,25 +79,44 @@ export function distinctUnits(units: ResourceUnits): ResourceUnits {
  *
  * @param held the shares that the work has already. Their units are filled first.
  */
-export function chooseShares(all: Shares, free: Shares, count: number, held: readonly string[] = []): string[] {
-  const sizes = without(all, held);
-  const sizeOf = (unit: string): number => Math.max(0, sizes.get(unit) ?? 0);
-  const sizeOfAll = (units: readonly string[]): number => units.reduce((sum, unit) => sum + sizeOf(unit), 0);
+export function chooseShares(all: Shares, free: Shares, count: number, held = NO_SHARES): Shares {
+  const { sizeOf, sizeOfAll, wanted, bySize, fewest } = spreadOf(all, count, held);
   const freeOf = (unit: string): number => free.get(unit) ?? 0;
-  const wanted = Math.min(count, sizeOfAll([...all.keys()]));
-  const chosen = [...new Set(held)];
-  const others = [...all.keys()].filter((unit) => !held.includes(unit));
-  let largest = others.toSorted((a, b) => sizeOf(b) - sizeOf(a));
-  let unitsLeft = 0;
-  while (sizeOfAll([...chosen, ...largest.slice(0, unitsLeft)]) < wanted) unitsLeft++;
-  for (const unit of others.sort((a, b) => freeOf(b) - freeOf(a))) {
+  const chosen = [...held.keys()];
+  let largest = bySize;
+  let unitsLeft = fewest;
+  for (const unit of [...all.keys()].sort((a, b) => freeOf(b) - freeOf(a))) {
     if (unitsLeft === 0) break;
+    if (held.has(unit)) continue;
     largest = largest.filter((other) => other !== unit);
     if (sizeOfAll([...chosen, unit, ...largest.slice(0, unitsLeft - 1)]) < wanted) continue;
     chosen.push(unit);
     unitsLeft--;
   }
-  const available = listShares(new Map(chosen.map((unit) => [unit, Math.min(freeOf(unit), sizeOf(unit))])));
-  const occupied = listShares(without(new Map(chosen.map((unit) => [unit, sizeOf(unit)])), available));
-  return [...available, ...occupied].slice(0, wanted);
+  const available = firstShares(new Map(chosen.map((unit) => [unit, Math.min(freeOf(unit), sizeOf(unit))])), wanted);
+  const missing = wanted - totalShares(available);
+  if (missing === 0) return available;
+  const occupied = without(new Map(chosen.map((unit) => [unit, sizeOf(unit)])), available);
+  return sumShares([available, firstShares(occupied, missing)]);
+}
+
+/** The units that {@link chooseShares} could choose, if the right shares were free. */
+export function possibleUnits(all: Shares, count: number, held = NO_SHARES): string[] {
+  const { sizeOf, sizeOfAll, wanted, bySize, fewest } = spreadOf(all, count, held);
+  const filled = [...held.keys()].filter((unit) => sizeOf(unit) > 0);
+  if (fewest === 0) return wanted === 0 ? [] : filled;
+  const lastPart = wanted - sizeOfAll([...filled, ...bySize.slice(0, fewest - 1)]);
+  return [...filled, ...bySize.filter((unit) => sizeOf(unit) >= lastPart)];
+}
+
+/** How further shares would spread over empty units. `bySize` and `fewest` leave out the units of `held`. */
+function spreadOf(all: Shares, count: number, held: Shares) {
+  const sizes = without(all, held);
+  const sizeOf = (unit: string): number => Math.max(0, sizes.get(unit) ?? 0);
+  const sizeOfAll = (units: readonly string[]): number => units.reduce((sum, unit) => sum + sizeOf(unit), 0);
+  const wanted = Math.min(count, totalShares(sizes));
+  const bySize = [...all.keys()].filter((unit) => !held.has(unit)).sort((a, b) => sizeOf(b) - sizeOf(a));
+  let fewest = 0;
+  for (let size = sizeOfAll([...held.keys()]); size < wanted; fewest++) size += sizeOf(bySize[fewest] as string);
+  return { sizeOf, sizeOfAll, wanted, bySize, fewest };
 }

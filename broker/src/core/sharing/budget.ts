@@ -7,10 +7,11 @@ import { type HoldWaiter, isAhead } from '../model/hold.js';
 import type { Job } from '../model/job.js';
 import { countOf, type Needs, ownCount, type Wanted } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
+import { listShares, NO_SHARES } from '../model/shares.js';
 import type { Core } from '../state.js';
 import { idleCoordinators } from './coordinators.js';
-import { SharePlan } from './share-plan.js';
-import { overtakes, type Waiter } from './turns.js';
+import { type Entry, type Fit, planKey, SharePlan } from './share-plan.js';
+import { overtakes } from './turns.js';
 import { awaitedNeeds, awaitedOfResident, countedNeeds, type Holder, holderOf, isCountable } from './units.js';
 
 /** Whether a whole-host job would have to wait. */
@@ -22,8 +23,6 @@ export function hasRunningWork(core: Core): boolean {
 export type Counts = (executionId: string) => boolean;
 
 export const EVERYTHING: Counts = () => true;
-
-type Entry = Waiter & { readonly needs: Wanted };
 
 export class Budget {
   /**
@@ -39,6 +38,10 @@ export class Budget {
   /** The running work, and the waiting work in its order, for the resources that need a {@link SharePlan}. */
   readonly #running: Holder[] = [];
   readonly #line: Entry[] = [];
+  /** The plans by resource and {@link planKey}. They last until work starts. */
+  readonly #plans = new Map<string, SharePlan>();
+  /** The resources that have a keeper (see share-plan.ts). */
+  readonly #kept = new Set<string>();
   readonly #countable = new Map<string, boolean>();
   readonly #passed = new Set<HoldWaiter>();
   /** The number of jobs in each queue that wait only for their executor to start. */
@@ -57,6 +60,7 @@ export class Budget {
     const needs = countedNeeds(this.core, holder);
     if (needs === null) return;
     this.#running.push(holder);
+    if (this.#plans.size > 0) this.#plans.clear();
     this.#count(needs);
   }
 
@@ -70,6 +74,33 @@ export class Budget {
     this.#count(needs, job, request);
   }
 
+  /** Like {@link take}, for a job. `keeps` names the resource of which the job is the keeper. */
+  claim({ job, needs, keeps }: Entry): void {
+    if (keeps !== undefined) this.#kept.add(keeps);
+    this.#line.push({ needs, job, keeps });
+    this.#count(needs, job);
+  }
+
+  /** The resource of which a job that waits for resources alone becomes the keeper, if any. Ask before it claims. */
+  keepable(needs: Needs, job: Job): string | undefined {
+    const { policy, residents } = this.core;
+    const isOpen = (name: string): boolean => policy.divided.has(name) && !this.#kept.has(name);
+    if (!Object.keys(needs.uses).some(isOpen)) return undefined;
+    const [name, other] = this.scarce(needs, job);
+    if (name === undefined || other !== undefined || !isOpen(name)) return undefined;
+    // A job that needs only the shares of its loaded executor could use no other unit.
+    return ownCount(needs, name) > 0 || !residents.get(needs.shared?.executor ?? '')?.load ? name : undefined;
+  }
+
+  /** For a job that fits: the earlier job for which a unit that it would take is kept, and that unit's resource. */
+  keeperBefore(needs: Needs | null, job: Job): { readonly keeper: Job; readonly name: string } | undefined {
+    for (const name of this.#kept) {
+      const keeper = needs !== null && countOf(needs.uses, name) > 0 && this.#fit(name, needs, job)?.keeper;
+      if (keeper) return { keeper, name };
+    }
+    return undefined;
+  }
+
   #count(needs: Needs, job?: Job, request?: HoldWaiter): void {
     if (needs.shared !== undefined) return void this.#sharers.push({ needs, job, request });
     if (job !== undefined || request !== undefined) this.#waiters.push({ needs, job, request });
@@ -81,6 +112,8 @@ export class Budget {
   reserve(queue: string, needs: Needs | null): void {
     this.#reserved.set(queue, this.reservedIn(queue) + 1);
     this.take(needs);
+    // The executor may just have got the shares for its load.
+    if (needs?.shared !== undefined) this.#plans.clear();
   }
 
   reservedIn(queue: string): number {
@@ -117,7 +150,7 @@ export class Budget {
     const overtaken = this.#overtakenBy(needs, job);
     return Object.keys(needs.uses).filter((name) => {
       if (awaited.includes(name)) return true;
-      if (!this.#isCountable(name)) return this.#plan(name, needs, job) === undefined;
+      if (!this.#isCountable(name)) return this.#fit(name, needs, job) === undefined;
       const taken = (this.#taken.get(name) ?? 0) - totalOf(overtaken, name);
       return taken + totalOf(all, name) > countOf(resources, name);
     });
@@ -126,7 +159,9 @@ export class Budget {
   /** The shares that work should get, for each resource of which it cannot take just any free ones. */
   plannedShares(needs: Needs, job?: Job): ResourceUnits {
     const names = Object.keys(needs.uses).filter((name) => !this.#isCountable(name));
-    return Object.fromEntries(names.map((name) => [name, this.#plan(name, needs, job) ?? []]));
+    return Object.fromEntries(
+      names.map((name) => [name, listShares(this.#fit(name, needs, job)?.shares ?? NO_SHARES)]),
+    );
   }
 
   #isCountable(name: string): boolean {
@@ -134,9 +169,15 @@ export class Budget {
     return this.#countable.get(name) === true;
   }
 
-  #plan(name: string, needs: Wanted, job: Job | undefined): string[] | undefined {
-    const earlier = this.#line.flatMap((other) => (overtakes(this.core, { job, needs }, other) ? [] : other.needs));
-    return new SharePlan(this.core, name, this.#running).placeBehind(earlier, needs);
+  #fit(name: string, needs: Wanted, job: Job | undefined): Fit | undefined {
+    const asker = { job, needs };
+    const key = `${name}\0${planKey(asker)}`;
+    let plan = this.#plans.get(key);
+    if (plan === undefined) {
+      plan = new SharePlan(this.core, name, this.#running, this.#line, asker);
+      this.#plans.set(key, plan);
+    }
+    return plan.fit(needs);
   }
 
   #overtakenBy(needs: Needs, job: Job | undefined): Needs[] {

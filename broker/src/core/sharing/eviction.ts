@@ -3,9 +3,8 @@
  * the next work is chosen. The chosen work still starts only when the processes that hold its resources have exited.
  */
 import type { ResourceUnits } from '@reelhost/protocol/internal';
-import { countOf, type Needs, unitsOf } from '../model/needs.js';
+import { countOf, type Needs, sharesOf } from '../model/needs.js';
 import type { Resident } from '../model/resident.js';
-import { fits } from '../model/shares.js';
 import type { Core } from '../state.js';
 import { Budget } from './budget.js';
 import { connectionsOf, isBusy, mayUnload, unload } from './residents.js';
@@ -25,13 +24,10 @@ export function blockingResidents(
   const processes = processesOf(among);
   for (const holder of processes) budget.hold(holder);
   const scarce = budget.scarce(needs);
-  const lacking = Object.entries(units ?? {}).map(([resource, wanted]) => {
+  const lacking = Object.keys(units ?? {}).map((resource) => {
     const free = freeShares(core, resource, [...[...core.holds.values()].map(holderOf), ...processes]);
-    const lacks = (unit: string): boolean =>
-      !fits(
-        wanted.filter((each) => each === unit),
-        free,
-      );
+    const wanted = sharesOf(units, resource);
+    const lacks = (unit: string): boolean => (wanted.get(unit) ?? 0) > Math.max(0, free.get(unit) ?? 0);
     return { resource, lacks };
   });
   return among.filter((resident) => {
@@ -41,7 +37,7 @@ export function blockingResidents(
     // resources. Its jobs may just be waiting for their steps, and a whole-host step may run beside such jobs.
     if (needs.exclusive && !isBusy(core, resident)) return true;
     if (scarce.some((each) => countOf(load.uses, each) > 0)) return true;
-    return lacking.some(({ resource, lacks }) => unitsOf(load.units, resource).some(lacks));
+    return lacking.some(({ resource, lacks }) => [...sharesOf(load.units, resource).keys()].some(lacks));
   });
 }
 

@@ -93,6 +93,14 @@ export function dueAwaitedJobs(core: Core): Job[] {
   return awaitedJobs(core).filter(({ state }) => state === 'available');
 }
 
+/** Like {@link dueAwaitedJobs}, but the waits of another user's clients count too. It must decide about no pause. */
+export function dueJobsAwaitedByAnyone(core: Core): Job[] {
+  const clients = [...core.peers.values()].filter(
+    ({ watches, withinJob }) => watches.size > 0 && withinJob !== null && runningExecution(core, withinJob),
+  );
+  return awaitedJobs(core, clients).filter(({ state }) => state === 'available');
+}
+
 /** How many queued jobs would start during a pause or a stop, because a running job waits for them. */
 export function countNeededJobs(core: Core, withOwn: boolean): number {
   return neededJobs(core, withOwn).filter((job) => isQueued(job) && !cannotStart(core, job)).length;

@@ -11,9 +11,19 @@
 import type { ResourceUnits } from '@reelhost/protocol/internal';
 import { type Hold, type HoldWaiter, NO_JOB } from '../model/hold.js';
 import type { ExecutionTerms } from '../model/job.js';
-import { countOf, type Needs, ownCount, sharedUnits, unitsOf, type Wanted } from '../model/needs.js';
+import { countOf, type Needs, ownCount, sharedUnits, sharesOf, unitsOf, type Wanted } from '../model/needs.js';
 import { processNeeds, type Resident } from '../model/resident.js';
-import { chooseShares, countShares, fits, listShares, type Shares, without } from '../model/shares.js';
+import {
+  chooseShares,
+  firstShares,
+  fits,
+  listShares,
+  NO_SHARES,
+  type Shares,
+  sumShares,
+  totalShares,
+  without,
+} from '../model/shares.js';
 import type { Core } from '../state.js';
 
 /** An execution, a client or a resident executor's process that holds resources. */
@@ -38,19 +48,19 @@ function allHolders(core: Core): Holder[] {
  */
 export function pickUnits(core: Core, needs: Needs, planned: ResourceUnits): ResourceUnits | undefined {
   const picked = Object.keys(needs.uses).flatMap((name) => {
-    const shared = unitsOf(residentUnits(core, needs), name);
-    if (!core.policy.units.has(name) && shared.length === 0) return [];
+    const shared = sharesOf(residentUnits(core, needs), name);
+    if (!core.policy.units.has(name) && shared.size === 0) return [];
     const free = freeShares(core, name);
-    let own = unitsOf(planned, name);
-    if (own.length === 0 || !fits(own, free))
+    let own = sharesOf(planned, name);
+    if (own.size === 0 || !fits(own, free))
       own = chooseShares(listedShares(core, name), free, ownCount(needs, name), shared);
-    return [[name, [...shared, ...own]] as const];
+    return [[name, [...listShares(shared), ...listShares(own)]] as const];
   });
   return picked.length === 0 ? undefined : Object.fromEntries(picked);
 }
 
 function residentUnits(core: Core, needs: Needs | null): ResourceUnits | undefined {
-  return core.residents.get(needs?.shared?.executor ?? '')?.load?.units;
+  return needs?.shared && core.residents.get(needs.shared.executor)?.load?.units;
 }
 
 /**
@@ -62,57 +72,57 @@ export function awaitedOfResident(core: Core, waiter: HoldWaiter, needs: Needs |
 }
 
 /** The shares that an execution holds beyond those of its executor. */
-export function ownUnits(core: Core, { units, needs }: Holder, name: string): string[] {
-  return listShares(without(countShares(unitsOf(units, name)), unitsOf(residentUnits(core, needs), name)));
+export function ownShares(core: Core, { units, needs }: Holder, name: string): Shares {
+  return without(sharesOf(units, name), sharesOf(residentUnits(core, needs), name));
 }
 
 /** All shares of a resource. The units that a client waits for come last, because it cannot use others, and a job can. */
 export function listedShares(core: Core, name: string): Shares {
   const awaited = new Set([...core.holdWaiters.values()].flatMap(({ needs }) => unitsOf(needs.units, name)));
-  const listed = core.policy.units.get(name) ?? [];
-  return countShares(listed.toSorted((a, b) => Number(awaited.has(a)) - Number(awaited.has(b))));
+  const listed = core.policy.units.get(name) ?? NO_SHARES;
+  if (awaited.size === 0) return listed;
+  return new Map([...listed].sort(([a], [b]) => Number(awaited.has(a)) - Number(awaited.has(b))));
 }
 
 /** All shares of these units. A unit that the policy does not list has one. */
-export function wholeUnits(core: Core, name: string, units: readonly string[]): string[] {
-  const all = countShares(core.policy.units.get(name) ?? []);
-  return listShares(new Map(units.map((unit) => [unit, all.get(unit) ?? 1])));
+export function wholeUnits(core: Core, name: string, units: Iterable<string>): Shares {
+  return new Map([...units].map((unit) => [unit, core.policy.units.get(name)?.get(unit) ?? 1]));
 }
 
 /** The shares that `holders` have, and how many more they count without a unit. */
-function heldShares(core: Core, name: string, holders: readonly Holder[]): { held: string[]; unnamed: number } {
-  const held: string[] = [];
+function heldShares(core: Core, name: string, holders: readonly Holder[]): { held: Shares; unnamed: number } {
+  const held: Shares[] = [];
   let unnamed = 0;
   const residents = new Set<string>();
   for (const holder of holders) {
     const { needs, isClient } = holder;
     if (needs === null || lenderOf(core, holder) !== undefined) continue;
-    const own = ownUnits(core, holder, name);
+    const own = ownShares(core, holder, name);
+    held.push(own);
     // A client keeps its whole unit, even if a reload has given that more shares.
-    held.push(...own, ...(isClient ? listShares(without(countShares(wholeUnits(core, name, own)), own)) : []));
-    unnamed += Math.max(0, ownCount(needs, name) - own.length);
+    if (isClient) held.push(firstShares(without(wholeUnits(core, name, own.keys()), own), Number.POSITIVE_INFINITY));
+    unnamed += Math.max(0, ownCount(needs, name) - totalShares(own));
     if (needs.shared !== undefined) residents.add(needs.shared.executor);
   }
   for (const executor of residents) {
     const load = core.residents.get(executor)?.load;
-    held.push(...unitsOf(load?.units, name));
+    held.push(sharesOf(load?.units, name));
     unnamed += countOf(load?.uses ?? {}, name) - unitsOf(load?.units, name).length;
   }
-  return { held, unnamed };
+  return { held: sumShares(held), unnamed };
 }
 
 export function freeShares(core: Core, name: string, holders: readonly Holder[] = allHolders(core)): Shares {
   const { held, unnamed } = heldShares(core, name, holders);
-  const free = without(countShares(core.policy.units.get(name) ?? []), held);
-  return without(free, listShares(free).slice(0, unnamed));
+  const free = without(core.policy.units.get(name) ?? NO_SHARES, held);
+  return without(free, firstShares(free, unnamed));
 }
 
 /** Whether any free share of a resource is as good as any other, so that it is enough to count them. */
 export function isCountable(core: Core, name: string): boolean {
-  const listed = core.policy.units.get(name);
-  if (listed === undefined) return true;
-  const all = countShares(listed);
-  return all.size === listed.length && fits(heldShares(core, name, allHolders(core)).held, all);
+  const all = core.policy.units.get(name);
+  if (all === undefined) return true;
+  return !core.policy.divided.has(name) && fits(heldShares(core, name, allHolders(core)).held, all);
 }
 
 /**
@@ -121,8 +131,9 @@ export function isCountable(core: Core, name: string): boolean {
  */
 export function awaitedNeeds(core: Core, { needs }: HoldWaiter): Wanted {
   const uses = { ...needs.uses };
-  for (const [name, wanted] of Object.entries(needs.units ?? {})) {
-    uses[name] = listShares(freeShares(core, name)).filter((unit) => wanted.includes(unit)).length;
+  for (const name of Object.keys(needs.units ?? {})) {
+    const wanted = sharesOf(needs.units, name);
+    uses[name] = totalShares(new Map([...freeShares(core, name)].filter(([unit]) => wanted.has(unit))));
   }
   return { ...needs, uses };
 }
@@ -145,10 +156,12 @@ export function countedNeeds(core: Core, terms: Holder): Needs | null {
   const { needs, units } = terms;
   if (needs !== null && lenderOf(core, terms) !== undefined) return { ...needs, uses: {} };
   if (needs === null || units === undefined) return needs;
-  const uses = { ...needs.uses };
-  for (const [name, held] of Object.entries(units)) {
-    const listed = policy.units.get(name) ?? held;
-    uses[name] = countOf(uses, name) - held.filter((unit) => !listed.includes(unit)).length;
+  let counted = needs;
+  for (const name of Object.keys(units)) {
+    for (const [unit, count] of sharesOf(units, name)) {
+      if (policy.units.get(name)?.has(unit) !== false) continue;
+      counted = { ...counted, uses: { ...counted.uses, [name]: countOf(counted.uses, name) - count } };
+    }
   }
-  return { ...needs, uses };
+  return counted;
 }

@@ -6,8 +6,8 @@ import { wholeOfQueue } from '@reelhost/protocol';
 import { executionOf } from '../jobs/executions.js';
 import type { Execution } from '../model/execution.js';
 import type { ExecutionTerms, Job } from '../model/job.js';
-import { countOf, type Needs, unitsOf } from '../model/needs.js';
-import { chooseShares, countShares, fits, listShares, without } from '../model/shares.js';
+import { countOf, type Needs, sharesOf, unitsOf } from '../model/needs.js';
+import { chooseShares, fits, listShares, sumShares, without } from '../model/shares.js';
 import { Budget, type Counts, EVERYTHING } from '../sharing/budget.js';
 import { freeSlots } from '../sharing/coordinators.js';
 import { needsOn } from '../sharing/policy.js';
@@ -119,13 +119,10 @@ export function scarceForStep(core: Core, ancestors: Ancestors, needs: Needs, co
 
 /** The shares that a step would borrow, as far as they are free. */
 function sharesToLend(lender: Execution, loans: readonly ExecutionTerms[], needs: Needs, name: string): string[] {
-  const all = countShares(unitsOf(lender.terms.units, name));
-  const free = without(
-    all,
-    loans.flatMap(({ units }) => unitsOf(units, name)),
-  );
+  const all = sharesOf(lender.terms.units, name);
+  const free = without(all, sumShares(loans.map(({ units }) => sharesOf(units, name))));
   const chosen = chooseShares(all, free, countOf(needs.uses, name));
-  return fits(chosen, free) ? chosen : listShares(free).filter((unit) => chosen.includes(unit));
+  return fits(chosen, free) ? listShares(chosen) : listShares(free).filter((unit) => chosen.has(unit));
 }
 
 /**
