@@ -1,6 +1,6 @@
 /**
- * Chooses the better-sqlite3 release for this Node. It is our only native module. Every build runs this script, which
- * returns at once if the right release is in place.
+ * Chooses the better-sqlite3 release for this Node. Every build runs this script, which returns at once if the right
+ * release is in place.
  *
  * Release 13 carries its binaries in its package, and the lock file has the digest. It needs Node-API 10 (Node 22.14).
  * For older Nodes the script compiles release 12 from its package, because the prebuilt binaries of that release are

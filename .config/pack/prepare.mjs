@@ -55,7 +55,7 @@ function copyDependencies() {
   for (const folder of places.keys()) {
     const { dependencies = {}, peerDependencies = {}, peerDependenciesMeta = {} } = manifestIn(folder);
     const peers = Object.keys(peerDependencies).filter((name) => peerDependenciesMeta[name]?.optional !== true);
-    for (const name of [...Object.keys(dependencies), ...peers]) {
+    for (const name of [...Object.keys(dependencies), ...peers, ...binariesOf(folder)]) {
       if (WORKSPACES.has(name)) continue;
       const parent = parentOf(name, folder);
       const source = join(parent, 'node_modules', name);
@@ -66,6 +66,13 @@ function copyDependencies() {
       cpSync(real, target, { recursive: true, filter: (path) => !UNUSED.test(relative(real, path)) });
     }
   }
+}
+
+/** koffi has an optional package for each platform. Returns the installed ones. @param {string} folder */
+function binariesOf(folder) {
+  const { name, optionalDependencies = {} } = manifestIn(folder);
+  if (name !== 'koffi') return [];
+  return Object.keys(optionalDependencies).filter((binary) => existsSync(join(dirname(folder), binary)));
 }
 
 /** The nearest folder whose `node_modules` has a package. @param {string} name @param {string} folder @returns {string} */

@@ -14,12 +14,12 @@ import { fileURLToPath } from 'node:url';
  * @property {string[]} files
  * @property {Record<string, string | {types: string, default: string}>} exports
  * @property {Record<string, string>} [dependencies]
+ * @property {Record<string, string>} [optionalDependencies]
  * @typedef {{folder: string, manifest: Manifest}} Workspace
  */
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 export const HOST = 'reelhost';
-const NATIVE = 'better-sqlite3';
 /** Optional for dockerode's ssh2, yet a global install without a compiler fails on it unless we call it optional too. */
 const SSH_ADDON = { 'cpu-features': '0.0.10' };
 /** These bundle the packages of ours that they need, so that one tarball installs with none of ours in a registry. */
@@ -60,14 +60,15 @@ export function stage(name, target) {
   // npm installs nothing for a bundled package, so the outer manifest names what all of them need.
   for (const other of needed)
     copyPackage(other, join(target, 'node_modules', other.manifest.name), withTypes, { dependencies: {} });
-  const { [NATIVE]: native, ...dependencies } = Object.assign(
-    {},
-    ...[own, ...needed].map(({ manifest }) => manifest.dependencies),
-  );
+  const {
+    'better-sqlite3': sqlite,
+    koffi,
+    ...dependencies
+  } = Object.assign({}, ...[own, ...needed].map(({ manifest }) => manifest.dependencies));
   copyPackage(own, target, withTypes, {
     dependencies,
     // The install survives a failed compilation, and `reelhost doctor` explains the fix.
-    optionalDependencies: native && { [NATIVE]: native, ...SSH_ADDON },
+    optionalDependencies: koffi && { koffi, ...(sqlite && { 'better-sqlite3': sqlite, ...SSH_ADDON }) },
     bundleDependencies: needed.map(({ manifest }) => manifest.name),
   });
 }
