@@ -69,7 +69,7 @@ export async function serveLocked(
   { stopRequested, parentGone }: StopSignals,
 ): Promise<number> {
   const policy = firstPolicy(options.policy, socketLocation.path);
-  const lacksLookup = options.socketMode !== PRIVATE_MODE && !(await canLookUpPeers(options.settings, log));
+  const lacksLookup = options.socketMode !== PRIVATE_MODE && !canLookUpPeers(log);
   const { spaceReserveBytes, hostReserveBytes } = options.settings;
   const cache = new SourceCacheFolder(stateDirectory);
   const reserve = new SpaceReserve(join(stateDirectory, 'space-reserve'), spaceReserveBytes, RESERVE_MARGIN_BYTES, () =>
@@ -152,17 +152,15 @@ export async function serveLocked(
     },
     onBroken,
   });
-  const lookups = new PeerLookups(settings, log);
+  const lookups = new PeerLookups(log);
   const serverAt = (path: string, executorSocket?: string, privacy?: Privacy): SocketServer =>
     new SocketServer(
       path,
       privacy === true || (privacy === 'auto' && lacksLookup) ? PRIVATE_MODE : options.socketMode,
       settings.maxConnections + LEAVING_CONNECTIONS,
       (socket, foreignTest) => {
-        const serve = (isForeign: boolean, uid?: number): void =>
-          driver.accept(socket.resume(), executorSocket, isForeign, uid);
-        if (foreignTest === undefined) serve(false);
-        else lookups.identify(socket, foreignTest, serve);
+        const peer = foreignTest && lookups.identify(socket, foreignTest);
+        driver.accept(socket.resume(), executorSocket, peer?.isForeign ?? false, peer?.uid);
       },
       () => log.warn({ event: 'peer.refused', reason: 'too_many_connections' }),
       // Whether to listen on the owner's socket (`PATH.me`) too. A shared socket needs it. So does an executor's
@@ -279,7 +277,6 @@ export async function serveLocked(
     server.close();
     loginSockets?.close();
     executorSockets.close();
-    lookups.close();
     await driver.stop();
     log.info({ event: 'broker.stopped' });
     return 0;
@@ -291,7 +288,6 @@ export async function serveLocked(
     server.close();
     loginSockets?.close();
     executorSockets.close();
-    lookups.close();
     driver.abandon();
     const rescued = closeJournal(opened, journalGuard.inPlace, stampOf(new Date()));
     if (rescued !== null) log.error({ event: 'journal.rescued', path: rescued });

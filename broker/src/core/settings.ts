@@ -37,8 +37,8 @@ const GIB = 1_073_741_824;
 export const LIMITS = {
   maxConnections: row('count', 512, 1, 4_096, '`too_many_connections`', 'connections at once'),
   helloTimeoutMs: row('ms', 10_000, 50, HOUR, '`hello_timeout`', 'from connecting to a good `hello`'),
-  maxPeerLookups: row('count', 4, 1, 64, 'the connection waits', 'lookups of a user on a shared socket at once'),
-  peerLookupTimeoutMs: row('ms', 3_000, 50, HOUR, 'the peer counts as another user', 'one such lookup'),
+  maxPeerLookups: row('count', 4, 1, 64, 'nothing', 'nothing, because a lookup of a user never waits'),
+  peerLookupTimeoutMs: row('ms', 3_000, 50, HOUR, 'nothing', 'the same'),
   frameTimeoutMs: row('ms', 30_000, 50, HOUR, '`frame_timeout`', 'from the first byte of a frame to its last'),
   replyTimeoutMs: row('ms', 25_000, 50, HOUR, '`unknown_outcome`, `request_timeout`', 'a reply while the disk hangs'),
   pingIntervalMs: row('ms', 10_000, 50, DAY, 'the broker sends `ping`', 'silence of an executor with reelhost.1'),

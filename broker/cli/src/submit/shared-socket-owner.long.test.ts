@@ -54,11 +54,10 @@ link.on('data', (chunk) => {
   }
 });`;
 
-/** Perl is hidden in a mount namespace of the command's own. */
-const WITHOUT_PERL = [
-  ...['unshare', '--mount', 'sh', '-c'],
-  'for p in /usr/bin/perl /bin/perl /usr/local/bin/perl; do [ ! -x $p ] || mount --bind /dev/null $p || exit; done; exec "$@"',
-  'sh',
+/** Hides the binaries of koffi in a mount namespace of the command's own. */
+const withoutKoffi = () => [
+  ...['unshare', '--mount', 'sh', '-ec', 'mount -t tmpfs none "$0"; exec "$@"'],
+  build.path('node_modules/@koromix'),
 ];
 
 const asUser = (uid) => ['setpriv', `--reuid=${uid}`, `--regid=${OWNER}`, '--clear-groups'];
@@ -111,13 +110,13 @@ async function startHost(configOf, prefix = asUser(OWNER), ownerId = OWNER) {
       const { job_id } = await ask(user, { type: 'enqueue', task: 'nobody-serves', args: {}, options: {} });
       return (await ask(user, { type: 'inspect', what: 'job', id: job_id })).data.foreign === undefined;
     },
-    async doctor() {
-      return JSON.parse((await cli('doctor', '--json')).out).checks.find(({ code }) => code === 'socket_user');
+    async doctor(check = 'socket_user') {
+      return JSON.parse((await cli('doctor', '--json')).out).checks.find(({ code }) => code === check);
     },
   };
 }
 
-const canRun = requires('root', 'program:perl', 'program:setpriv');
+const canRun = requires('root', 'program:setpriv');
 const trusted = (task) => ({ code: 0, out: `/made/by/${task}` });
 const HIDDEN = { error: { code: 'not_found' } };
 const UNTRUSTED = { code: 1, out: '', err: expect.stringContaining('is not trusted') };
@@ -160,7 +159,7 @@ command = ["false"]
   const retry = { type: 'retry', job_id: gate };
   expect(await host.ask(asUser(OTHER_USER), retry)).toMatchObject(HIDDEN);
   expect(await host.ask(asUser(OWNER), retry)).toMatchObject({ type: 'retried' });
-  expect(await host.doctor()).toMatchObject({ state: 'pass' });
+  expect([await host.doctor(), await host.doctor('system_calls')]).toMatchObject([{ state: 'pass' }, undefined]);
 });
 
 test.runIf(canRun)(
@@ -177,16 +176,16 @@ test.runIf(canRun)(
 );
 
 test.runIf(canRun && requires('mount'))(
-  'without Perl only the private paths are trusted, and doctor says so',
+  'without koffi only the private paths are trusted, and doctor says so',
   async () => {
     const configOf = (old) => SHARED + executorBlock('own', old('serve', 'own'));
-    const host = await startHost(configOf, [...WITHOUT_PERL, ...asUser(OWNER)]);
+    const host = await startHost(configOf, [...withoutKoffi(), ...asUser(OWNER)]);
     expect(await host.chain('own')).toMatchObject(trusted('own'));
     const onOwnerSocket = [...asUser(OWNER), 'env', `TAY_SOCKET_PATH=${host.socket}.me`];
     expect([await host.isOwner(asUser(OWNER)), await host.isOwner(onOwnerSocket)]).toEqual([false, true]);
     expect(await host.doctor()).toMatchObject({
       state: 'warn',
-      message: expect.stringContaining('perl is not in'),
+      message: expect.stringContaining('koffi cannot be loaded'),
       fix: expect.stringContaining('private_socket = false'),
     });
   },
@@ -212,10 +211,10 @@ env = { REQUEST = '${request}' }
   expect(await host.chain('other')).toMatchObject(UNTRUSTED);
 });
 
-test.runIf(canRun && requires('mount'))('without Perl, private_socket = false admits another user', async () => {
+test.runIf(canRun && requires('mount'))('without koffi, private_socket = false admits another user', async () => {
   const configOf = (old) =>
     `${SHARED}${executorBlock('other', [...AS_OTHER_USER, ...old('serve', 'other')])}${SWITCH}private_socket = false\n`;
-  const host = await startHost(configOf, [...WITHOUT_PERL, ...asUser(0)], 0);
+  const host = await startHost(configOf, [...withoutKoffi(), ...asUser(0)], 0);
   expect(await host.chain('other')).toMatchObject(UNTRUSTED);
 });
 
@@ -264,12 +263,12 @@ test.runIf(canRun && requires('system-ffmpeg'))("another user cannot repeat the 
 });
 
 test.runIf(canRun && requires('system-ffmpeg', 'mount')).each([
-  ['works', []],
-  ['fails', WITHOUT_PERL],
+  ['works', () => []],
+  ['fails', withoutKoffi],
 ])("another user cannot reuse a forgotten encode's id if the lookup of users %s", async (_, wrapper) => {
   const host = await startHost(
     () => '[broker]\nargs = ["--socket-mode", "0660", "--retain-jobs", "0"]\n[[executor]]\nname = "ffmpeg"\n',
-    [...wrapper, ...asUser(OWNER)],
+    [...wrapper(), ...asUser(OWNER)],
   );
   const asOtherUser = (request) => host.ask(asUser(OTHER_USER), request);
   await host.cli('pause');

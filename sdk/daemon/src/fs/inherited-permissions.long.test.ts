@@ -1,9 +1,9 @@
-/** Replaces files as real users, on hosts with different tools, and asks the kernel who may then read and write them. */
+/** Replaces files as real users, on a host without any tool for ACLs, and asks the kernel who may then read and write them. */
 import { execFileSync } from 'node:child_process';
-import { chmodSync, cpSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
-import { requires, Scope } from '@reelhost/fixtures/harness';
+import { chmodSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { repositoryRoot, requires, Scope } from '@reelhost/fixtures/harness';
 import { afterAll, describe, expect, test } from 'vitest';
+import { inheritPermissions } from './inherited-permissions.js';
 
 const scope = new Scope();
 afterAll(() => scope.close());
@@ -28,17 +28,21 @@ const FILES = {
   denyingGroups: 'setfacl -m g::-,g:5001:-,u:4322:rw old',
   belowDefault: 'chmod 640 old; setfacl -d -m u:4323:rw .',
 };
-const WITH_ACL = ['granting', 'denying', 'denyingGroups', 'belowDefault'];
+const DIST = `${repositoryRoot()}/sdk/daemon/dist`;
+/** Another user may not be able to read the checkout or this Node, so the program starts as root, and loads koffi then. */
 const REPLACE = `import { renameSync, writeFileSync } from 'node:fs';
-import { inheritTogether } from './dist/fs/inherited-permissions.js';
+import { inheritPermissions } from '${DIST}/fs/inherited-permissions.js';
+import { systemCallProblem } from '${DIST}/syscalls/libc.js';
+systemCallProblem();
 const [uid, gid] = process.argv[2].split(':').map(Number);
 process.setgroups([]);
 process.setgid(gid);
 process.setuid(uid);
-const heirs = process.argv.slice(3).map((name) => ({ file: name + '/new', replaced: name + '/old' }));
-for (const { file } of heirs) writeFileSync(file, 'new');
-for (const some of process.env.ALONE ? heirs.map((heir) => [heir]) : [heirs]) await inheritTogether(some);
-for (const { file, replaced } of heirs) renameSync(file, replaced);`;
+for (const name of process.argv.slice(3)) {
+  writeFileSync(name + '/new', 'new');
+  await inheritPermissions(name + '/new', name + '/old');
+  renameSync(name + '/new', name + '/old');
+}`;
 
 const sh = (script: string, cwd: string) => execFileSync('sh', ['-ec', script], { cwd, encoding: 'utf8' });
 const as = (user: string) => `setpriv --reuid ${user.replace(':', ' --regid ')} --clear-groups`;
@@ -53,15 +57,11 @@ function accessTo(folder: string) {
   };
 }
 
-/** Replaces each of `FILES` on a host whose `cp` is the program `cp`, and which lacks the programs `missing`. */
-async function replaceAll(cp: string, missing: string[], user = '0:0', variable = '') {
+/** Replaces each of `FILES`. @param hidden a folder that the program finds empty */
+async function replaceAll(user: string, hidden?: string) {
   const dir = await scope.tempDir('acl');
   chmodSync(dir, 0o755);
-  // Another user may not be able to read the checkout or this Node, so the program starts as root.
-  for (const part of ['fs', 'platform'])
-    cpSync(fileURLToPath(new URL(`../../dist/${part}`, import.meta.url)), `${dir}/dist/${part}`, { recursive: true });
-  writeFileSync(`${dir}/package.json`, '{"type":"module"}');
-  writeFileSync(`${dir}/replace.js`, REPLACE);
+  writeFileSync(`${dir}/replace.mjs`, REPLACE);
   const before = Object.entries(FILES).map(([name, script]) => {
     mkdirSync(`${dir}/${name}`);
     sh(`chmod 777 .; echo old >old; chown 4000:5000 old; chmod 644 old; ${script}`, `${dir}/${name}`);
@@ -69,10 +69,10 @@ async function replaceAll(cp: string, missing: string[], user = '0:0', variable 
   });
   expect(before[0].before.rights).toContain('other:r');
   const mounts = [
-    `mount --bind "$(command -v ${cp})" /usr/bin/cp`,
-    ...missing.map((name) => `mount --bind /dev/null /usr/bin/${name}`),
+    ...['cp', 'getfacl', 'setfacl', 'perl'].map((name) => `mount --bind /dev/null /usr/bin/${name}`),
+    ...(hidden === undefined ? [] : [`mount -t tmpfs none "${hidden}"`]),
   ];
-  const script = `${mounts.join('; ')}; ${variable} "${process.execPath}" replace.js ${user} ${Object.keys(FILES).join(' ')}`;
+  const script = `${mounts.join('; ')}; "${process.execPath}" replace.mjs ${user} ${Object.keys(FILES).join(' ')}`;
   const said = execFileSync('unshare', ['--mount', 'sh', '-ec', `${script} 2>&1`], { cwd: dir, encoding: 'utf8' });
   return before.map((file) => {
     const path = `${dir}/${file.name}/old`;
@@ -83,47 +83,49 @@ async function replaceAll(cp: string, missing: string[], user = '0:0', variable 
   });
 }
 
-const TOOLS = ['program:setfacl', 'program:coreutils', 'program:busybox', 'perl'];
+describe.runIf(requires('root', 'mount', 'program:setfacl'))(
+  'a file that replaces another',
+  { timeout: 120_000 },
+  () => {
+    test('gets its owner, group, mode and ACL', async () => {
+      for (const { name, before, after } of await replaceAll('0:0')) expect(after, name).toEqual(before);
+    });
 
-describe.runIf(requires('root', 'mount', ...TOOLS))('a file that replaces another', { timeout: 120_000 }, () => {
-  test.each([
-    ['cp', []],
-    ['cp', ['getfacl', 'setfacl', 'perl']],
-    ['coreutils', ['perl']],
-    ['busybox', ['perl']],
-  ])('gets its owner, group, mode and ACL, with %s and without %j', async (cp, missing) => {
-    for (const { name, before, after } of await replaceAll(cp, missing)) expect(after, name).toEqual(before);
-  });
+    test('is private if koffi cannot be loaded, with one warning', async () => {
+      const files = await replaceAll('0:0', `${repositoryRoot()}/node_modules/@koromix`);
+      for (const { name, after } of files) expect(after.rights, name).toEqual(['']);
+      expect(files[0].said.match(/only its owner can use .*koffi cannot be loaded/g)).toHaveLength(1);
+    });
 
-  test('gets them also if it is the only file', async () => {
-    for (const { name, before, after } of await replaceAll('cp', [], '0:0', 'ALONE=1'))
-      expect(after, name).toEqual(before);
-  });
+    test('keeps all rights if another member of its group replaces it', async () => {
+      for (const { name, before, after } of await replaceAll('4001:5000'))
+        expect(after.rights, name).toEqual(before.rights);
+    });
 
-  test.each(['coreutils', 'busybox'])(
-    'with %s and without setfacl, is private only if an ACL is in play',
-    async (cp) => {
-      for (const { name, before, after } of await replaceAll(cp, ['getfacl', 'setfacl']))
-        expect(after.rights, name).toEqual(WITH_ACL.includes(name) ? [''] : before.rights);
-    },
-  );
+    test('gives nobody more if it cannot get the group, and keeps the rights that an ACL can express', async () => {
+      const kept = ['public', 'granting', 'denying', 'denyingGroups'];
+      for (const { name, before, after } of await replaceAll('4001:5001'))
+        if (kept.includes(name)) expect(after.rights, name).toEqual(before.rights);
+    });
 
-  test('is private on a host without any tool, with one warning', async () => {
-    const files = await replaceAll('busybox', ['getfacl', 'setfacl', 'perl']);
-    for (const { name, after } of files) expect(after.rights, name).toEqual(['']);
-    expect(files[0].said.match(/only its owner can use .*install the package acl/g)).toHaveLength(1);
-  });
+    test.runIf(requires('python'))('gets its other attributes, but no capability', async () => {
+      const dir = await scope.tempDir('acl');
+      const python = (code: string) => sh(`python3 -c 'import os; ${code}'`, dir);
+      sh(': >old; : >new', dir);
+      python('os.setxattr("old", "user.tägs", b"a\\0b"); os.setxattr("old", "user.empty", b"")');
+      python('os.setxattr("old", "security.capability", bytes([1, 0, 0, 2, 0, 32]) + bytes(14))');
+      await inheritPermissions(`${dir}/new`, `${dir}/old`);
+      expect(python('print(sorted((name, os.getxattr("new", name)) for name in os.listxattr("new")))')).toBe(
+        "[('user.empty', b''), ('user.tägs', b'a\\x00b')]\n",
+      );
+    });
 
-  test('keeps all rights if another member of its group replaces it', async () => {
-    for (const { name, before, after } of await replaceAll('cp', [], '4001:5000'))
-      expect(after.rights, name).toEqual(before.rights);
-  });
-
-  test.each([
-    [[], ['public', 'granting', 'denying', 'denyingGroups']],
-    [['getfacl', 'setfacl'], ['public']],
-  ])('gives nobody more if it cannot get the group, and without %j keeps the rights to %j', async (missing, kept) => {
-    for (const { name, before, after } of await replaceAll('cp', missing, '4001:5001'))
-      if (kept.includes(name)) expect(after.rights, name).toEqual(before.rights);
-  });
-});
+    test('gets its ACL also as one of a thousand at once', async () => {
+      const dir = await scope.tempDir('acl');
+      sh(': >old; setfacl -m u:4322:r old; touch $(seq 1000)', dir);
+      const all = Array.from({ length: 1000 }, (_, at) => inheritPermissions(`${dir}/${at + 1}`, `${dir}/old`));
+      expect(await Promise.all(all)).not.toContain(false);
+      expect(sh('getfacl -cn $(seq 1000)', dir)).toBe(sh('getfacl -cn old', dir).repeat(1000));
+    });
+  },
+);

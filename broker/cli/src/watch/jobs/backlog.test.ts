@@ -1,16 +1,17 @@
 /** Counts how often a watch lists a real folder. Its clocks are moved by hand. */
 import { appendFileSync, closeSync, mkdirSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { queryLeases } from '@reelhost/daemon/syscalls/read-leases';
 import { requires } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { dir } from '../../../tests/host.js';
 import { entries, isRemote, scanFolder } from '../scan/folder.js';
-import { ReadLeases } from '../scan/read-leases.js';
 import { writtenNow } from '../scan/writers.js';
 import { Backlog } from './backlog.js';
 
 vi.mock('../scan/folder.js', { spy: true });
 vi.mock('../scan/writers.js', { spy: true });
+vi.mock('@reelhost/daemon/syscalls/read-leases', { spy: true });
 
 const NONE = new Set();
 const inFolder = (name) => join(dir, 'in', name);
@@ -151,10 +152,7 @@ it('lists whole again once a share is mounted on a new subfolder', async () => {
 describe.runIf(requires('linux'))('where no lease answers', () => {
   let searches = 0;
   beforeEach(async () => {
-    const query = vi
-      .spyOn(ReadLeases.prototype, 'query')
-      .mockImplementation(async (paths) => paths.map(() => 'unknown'));
-    onTestFinished(() => query.mockRestore());
+    queryLeases.mockImplementation(async (paths) => paths.map(() => 'unknown'));
     const real = await vi.importActual('../scan/folder.js');
     searches = 0;
     // A search takes half a second.

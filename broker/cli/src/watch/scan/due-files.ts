@@ -8,7 +8,6 @@ import type { Setup } from '../setup.js';
 import { grown, isAsListed, oldestFirst, type Scan, SettleTracker, statFile, type WatchedFile } from './folder.js';
 import { FolderChanges } from './folder-changes.js';
 import { HiddenFiles } from './hidden-files.js';
-import { ReadLeases } from './read-leases.js';
 import { CheckPace, cpuWait, ScanPace } from './scan-pace.js';
 import { ProcSearch, writtenNow } from './writers.js';
 
@@ -56,7 +55,6 @@ export class DueFiles {
   #holdsFailedFile = false;
   readonly #pace = new ScanPace();
   readonly #checkPace = new CheckPace();
-  readonly #leases = new ReadLeases();
   readonly #search = new ProcSearch();
 
   constructor(
@@ -132,9 +130,7 @@ export class DueFiles {
     return { ready, waiting: others(this.#due) - ready.length, growing: others(this.#growing) };
   }
 
-  /** Ends the process that `next` starts to find writers. Call this before exiting. */
   close(): void {
-    this.#leases.close();
     this.#search.forget();
   }
 
@@ -182,7 +178,7 @@ export class DueFiles {
         this.#hidden?.add(file);
       } else if (!this.#acceptOwnEdit(file)) chosen.push(file);
     }
-    const written = await writtenNow(chosen, this.#leases, this.#search);
+    const written = await writtenNow(chosen, this.#search);
     if (written.size === 0) return chosen;
     for (const file of chosen) if (written.has(file.path)) this.#putBack(file);
     return this.#choose(running, slots);
@@ -280,7 +276,7 @@ export class DueFiles {
     this.#growing = new Map(open.filter(({ name }) => !this.#due.has(name)).map((file) => [file.name, file]));
     this.#noteHidden(wasDue);
     const waited = cpuWait();
-    const written = await writtenNow(unchecked, this.#leases, this.#search);
+    const written = await writtenNow(unchecked, this.#search);
     const waitedMs = waited();
     for (const file of fresh) if (written.has(file.path)) this.#putBack(file);
     const arrivals = open.filter(

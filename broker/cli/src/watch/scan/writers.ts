@@ -1,12 +1,12 @@
 /**
- * Finds the watched files that a process has open for writing. On a local disk of Linux, a read lease decides that
- * (read-leases.ts). The other files are searched for among the open files of all visible processes.
+ * Finds the watched files that a process has open for writing. On a local disk of Linux, a read lease decides that.
+ * The other files are searched for among the open files of all visible processes.
  */
 import { readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { systemProgram } from '@reelhost/daemon/platform/system-folders';
+import { queryLeases } from '@reelhost/daemon/syscalls/read-leases';
 import { runShort } from '../../short-program.js';
 import { entries, isRemote, type WatchedFile } from './folder.js';
-import type { ReadLeases } from './read-leases.js';
 
 /** Keeps the command line of lsof within the limit of macOS. */
 const LSOF_BATCH = 200;
@@ -52,13 +52,12 @@ export class ProcSearch {
 /** Returns the paths of the `files` that a process has open for writing. */
 export async function writtenNow(
   files: readonly WatchedFile[],
-  leases: ReadLeases,
   search: ProcSearch = new ProcSearch(),
 ): Promise<ReadonlySet<string>> {
   if (files.length === 0) return new Set();
   if (process.platform !== 'linux') return writtenByLsof(files);
   const local = onLocalDisks(files).map(({ path }) => path);
-  const answers = await leases.query(local);
+  const answers = await queryLeases(local);
   const answered = new Set(local.filter((_, at) => answers[at] !== 'unknown'));
   const others = files.filter(({ path }) => !answered.has(path));
   const found = others.length === 0 ? [] : writtenThrough(search.descriptors(), others);

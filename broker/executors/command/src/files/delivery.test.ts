@@ -89,8 +89,8 @@ test.runIf(requires('program:setfacl')).each([
   expect([readFileSync(file, 'utf8'), acl]).toEqual(['new', expected]);
 });
 
-test.runIf(requires('program:setfacl', 'perl'))(
-  "only a replaced file with an ACL, its own or its folder's, needs processes of its own",
+test.runIf(requires('program:setfacl'))(
+  'a replaced file keeps its ACL or its lack of one, whatever the output has',
   async () => {
     const { dir, delivery } = await prepared();
     const staging = await delivery.open();
@@ -101,16 +101,13 @@ test.runIf(requires('program:setfacl', 'perl'))(
     }
     execFileSync('setfacl', ['-m', 'u:4321:r', `${dir}/done/${names[7]}`, `${staging}/${names[20]}`]);
     const acls = () => execFileSync('getfacl', ['-n', ...names], { cwd: `${dir}/done`, encoding: 'utf8' });
-    const [before, onSpawn] = [acls(), vi.fn()];
-    subscribe('child_process', onSpawn);
-    await delivery.commit().finally(() => unsubscribe('child_process', onSpawn));
+    const before = acls();
+    await delivery.commit();
     expect([acls(), readFileSync(`${dir}/done/${names[7]}`, 'utf8')]).toEqual([before, 'new']);
-    expect(onSpawn.mock.calls.length).toBeGreaterThan(0);
-    expect(onSpawn.mock.calls.length).toBeLessThan(10);
   },
 );
 
-test.runIf(requires('program:setfacl', 'perl'))('100 files with different ACLs share a few processes', async () => {
+test.runIf(requires('program:setfacl'))('100 files with different ACLs need no process', async () => {
   const { dir, delivery } = await prepared();
   const staging = await delivery.open();
   const names = Array.from({ length: 100 }, (_, at) => `a${at}.png`);
@@ -127,7 +124,7 @@ test.runIf(requires('program:setfacl', 'perl'))('100 files with different ACLs s
   subscribe('child_process', onSpawn);
   await delivery.commit().finally(() => unsubscribe('child_process', onSpawn));
   expect([acls(), names.map((name) => readFileSync(`${dir}/done/${name}`, 'utf8'))]).toEqual([before, names]);
-  expect(onSpawn.mock.calls.length).toBeLessThan(10);
+  expect(onSpawn).not.toHaveBeenCalled();
 });
 
 test("the sender's umask decides the mode of a new output, but not of one that replaces a file", async () => {

@@ -8,9 +8,11 @@ const scope = new Scope();
 afterAll(() => scope.close());
 
 const [ME, COLLEAGUE, THIRD, TEAM] = [4_341, 4_342, 4_343, 5_341];
-/** Another user may not be able to read the checkout, so the program starts as root. */
+/** Another user may not be able to read the checkout, so the program starts as root, and loads koffi then. */
 const DELIVER = `import { chmodSync, writeFileSync } from 'node:fs';
 import { Delivery } from '${new URL('../../dist/files/delivery.js', import.meta.url)}';
+import { systemCallProblem } from '${new URL('../../../../../sdk/daemon/dist/syscalls/libc.js', import.meta.url)}';
+systemCallProblem();
 const { out, user, replace, text, mode } = JSON.parse(process.argv[1]);
 process.setgroups([${TEAM}]);
 process.setgid(user);

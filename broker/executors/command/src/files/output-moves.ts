@@ -4,11 +4,11 @@
  * in a folder with many files.
  */
 import type { Stats } from 'node:fs';
-import { chmod, lstat, readdir, realpath } from 'node:fs/promises';
-import { withoutAttributes } from '@reelhost/daemon/fs/acl';
+import { chmod, lstat, readdir } from 'node:fs/promises';
+import { lacksAttributes } from '@reelhost/daemon/fs/acl';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { replaceFile } from '@reelhost/daemon/fs/file-replacement';
-import { type Heir, inheritTogether } from '@reelhost/daemon/fs/inherited-permissions';
+import { inheritPermissions } from '@reelhost/daemon/fs/inherited-permissions';
 import { haveSameBytes } from '@reelhost/daemon/fs/same-bytes';
 import { TaskError } from '@reelhost/sdk';
 import { decideReplacement, type ExistingFile, type ReplaceRules, replacingMode } from './existing-file.js';
@@ -19,7 +19,7 @@ import type { ReplacedFiles } from './replaced-files.js';
 import { applySubfolderDefaults } from './subfolder-defaults.js';
 import { deniesWriting } from './write-access.js';
 
-/** This many files get their permissions together, and so are open at once. */
+/** This many files get their permissions at once. */
 const FILES_AT_ONCE = 32;
 
 /** Paths to the staging folder (`from`) and to the folder of `out` (`to`). */
@@ -66,14 +66,18 @@ export class OutputMoves {
 
   /** Gives the staged outputs their final permissions. It may replace an output with a copy. */
   async prepare(moves: readonly Move[]): Promise<void> {
-    await this.#separateLinks(moves.filter(({ action }) => action !== 'keep'));
+    const linked = await this.#separateLinks(moves.filter(({ action }) => action !== 'keep'));
     // A user outside the old file's group can get that group only from a setgid folder.
     const needsGroup = ({ action, existing }: Move): boolean =>
       action !== 'keep' && existing?.isFile() === true && !canGiveGroup(existing.gid);
     const names = moves.filter((move) => move.action === 'create' || needsGroup(move)).map(({ name }) => name);
     await applySubfolderDefaults({ ...this.places, umask: this.umask }, names);
     // Copy the permissions before `apply`, because a backup may rename the existing file.
-    await this.#inheritPermissions(moves.filter(({ action, existing }) => existing && action !== 'keep'));
+    const replacing = moves.filter((move) => move.existing && move.action !== 'keep' && !linked.has(move));
+    for (let at = 0; at < replacing.length; at += FILES_AT_ONCE)
+      await this.#inheritTogether(replacing.slice(at, at + FILES_AT_ONCE));
+    // The names of one file take turns, because each would see the other's unfinished change.
+    for (const move of linked) await this.#inheritTogether([move]);
   }
 
   /**
@@ -93,51 +97,49 @@ export class OutputMoves {
     return done;
   }
 
-  /** Leaves the hard links alone whose permissions will not change, because a copy needs room. */
-  async #separateLinks(moves: readonly Move[]): Promise<void> {
+  /**
+   * Leaves the hard links alone whose permissions will not change, because a copy needs room.
+   * @returns the other hard links, some of which may still be links
+   */
+  async #separateLinks(moves: readonly Move[]): Promise<ReadonlySet<Move>> {
     const linked = [];
     for (const move of moves) {
       const [path, existing] = [this.places.from + move.name, move.existing];
       if (!existing?.isFile()) continue;
       const own = await lstat(path);
-      if (own.nlink > 1) linked.push({ name: move.name, path, existing, isAlike: isAlike(own, move) });
+      if (own.nlink > 1 && !(await this.#hasPermissions(own, move))) linked.push({ move, path, existing });
     }
-    if (linked.length === 0) return;
-    const plain = await this.#withoutAttributes(linked);
-    await separateLinks(linked.filter(({ name, isAlike }) => !isAlike || !plain.has(name)));
+    await separateLinks(linked);
+    return new Set(linked.map(({ move }) => move));
   }
 
-  async #withoutAttributes(outputs: readonly { readonly name: string }[]): Promise<ReadonlySet<string>> {
-    const names = outputs.map(({ name }) => name);
-    return withoutAttributes([await realpath(this.places.from), await realpath(this.places.to)], names);
+  /** Whether a staged output already has all the permissions that it must get from the file which it replaces. */
+  async #hasPermissions(own: Stats, move: Move): Promise<boolean> {
+    const [from, to] = [this.places.from + move.name, this.places.to + move.name];
+    return isAlike(own, move) && (await lacksAttributes(from)) && (await lacksAttributes(to));
   }
 
-  async #inheritPermissions(moves: readonly Move[]): Promise<void> {
-    if (moves.length === 0) return;
-    const { from, to } = this.places;
-    const plain = await this.#withoutAttributes(moves);
-    const heirOf = async (move: Move): Promise<Heir[]> => {
-      const { name, ownMode = 0o666 } = move;
-      const adapt = (mode: number): number => replacingMode(ownMode, mode);
-      if (isAlike(await lstat(from + name), move) && plain.has(name)) return [];
-      // Make the output readable for its owner, who must open it.
-      if ((ownMode & 0o400) === 0) await chmod(from + name, 0o600).catch(throwIfDiskError);
-      return [{ file: from + name, replaced: to + name, adapt, hasNoAttributes: plain.has(name) }];
-    };
-    for (let at = 0; at < moves.length; at += FILES_AT_ONCE) {
-      const some = moves.slice(at, at + FILES_AT_ONCE);
-      const failed = await inheritTogether((await Promise.all(some.map(heirOf))).flat());
-      for (const { name, existing, ownMode = 0o666 } of some) {
-        if (existing === undefined || !failed.includes(to + name)) continue;
-        // A disk such as exFAT gives all its files the same permissions.
-        const now = await lstat(from + name);
-        if (now.uid === existing.uid && now.gid === existing.gid && now.mode === existing.mode) continue;
-        if (await isMoreOpen(from + name, now, existing)) await replaceWithPrivateCopy(from + name, now.mode);
-        const mode = replacingMode(ownMode, existing.mode & 0o777).toString(8);
-        const wanted = `owner ${existing.uid}, group ${existing.gid} and mode ${mode}`;
-        this.permissionProblems.push(`${this.folder + name} could not get ${wanted}`);
-      }
-    }
+  async #inheritTogether(moves: readonly Move[]): Promise<void> {
+    const problems = moves.map((move) => this.#inheritPermissions(move));
+    // Throw only when no work on a file is left.
+    await Promise.allSettled(problems);
+    this.permissionProblems.push(...(await Promise.all(problems)).filter((problem) => problem !== undefined));
+  }
+
+  /** @returns a sentence if the output could not get the permissions of the file that it replaces */
+  async #inheritPermissions(move: Move): Promise<string | undefined> {
+    const { name, existing, ownMode = 0o666 } = move;
+    const [from, to] = [this.places.from + name, this.places.to + name];
+    if (existing === undefined || (await this.#hasPermissions(await lstat(from), move))) return undefined;
+    // Make the output readable for its owner, who must open it.
+    if ((ownMode & 0o400) === 0) await chmod(from, 0o600).catch(throwIfDiskError);
+    if (await inheritPermissions(from, to, (mode) => replacingMode(ownMode, mode))) return undefined;
+    // A disk such as exFAT gives all its files the same permissions.
+    const now = await lstat(from);
+    if (now.uid === existing.uid && now.gid === existing.gid && now.mode === existing.mode) return undefined;
+    if (await isMoreOpen(from, now, existing)) await replaceWithPrivateCopy(from, now.mode);
+    const mode = replacingMode(ownMode, existing.mode & 0o777).toString(8);
+    return `${this.folder + name} could not get owner ${existing.uid}, group ${existing.gid} and mode ${mode}`;
   }
 
   /** Makes all backups before the first move, so that no output moves if a backup fails. */

@@ -2,7 +2,7 @@
  * Gives a new output in an existing subfolder the group and ACL that it would have if it had been created there. In the
  * staging folder it has inherited those of the output folder, and a rename keeps them.
  *
- * The kernel does the inheriting, so no tool is required. Order of events: create an empty folder in the subfolder →
+ * The kernel does the inheriting. Order of events: create an empty folder in the subfolder →
  * move that workspace into the staging folder, where it keeps its defaults → create an empty file inside it → give the
  * output that file's permissions, or else copy the output into it → put the result in place of the staged output.
  */
@@ -11,7 +11,7 @@ import { constants, createReadStream, type Stats } from 'node:fs';
 import { chmod, lchown, lstat, mkdir, open, readdir, realpath, rename, rmdir, stat, utimes } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { defaultAclsOf, ignoresUmask } from '@reelhost/daemon/fs/acl';
+import { defaultAclOf } from '@reelhost/daemon/fs/acl';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { removeTree } from '@reelhost/daemon/fs/folder-tree';
 import { inheritPermissions } from '@reelhost/daemon/fs/inherited-permissions';
@@ -60,16 +60,16 @@ export async function applySubfolderDefaults(staging: Staging, names: readonly s
     bySubfolder.get(inner)?.push(name);
   }
   if (bySubfolder.size === 0 || process.platform !== 'linux') return;
-  const real = await realpath(to);
-  const [topAcl, ...acls] = await defaultAclsOf(['', ...bySubfolder.keys()].map((inner) => real + inner));
+  const topAcl = await defaultAclOf(await realpath(to));
   const topGroup = await setgidGroupOf(to);
   let staged: Defaults | undefined;
-  for (const [at, [inner, outputs]] of [...bySubfolder].entries()) {
-    const isKnownEqual = topAcl !== undefined && acls[at] === topAcl;
+  for (const [inner, outputs] of bySubfolder) {
+    const acl = await defaultAclOf(to + inner);
+    const isKnownEqual = topAcl !== undefined && acl === topAcl;
     if (isKnownEqual && (await setgidGroupOf(to + inner)) === topGroup) continue;
     staged ??= await defaultsOf(from, topAcl, umask);
     const workspace = await makeWorkspace(to + inner, from);
-    const wanted = await defaultsOf(workspace, acls[at], umask);
+    const wanted = await defaultsOf(workspace, acl, umask);
     const isSameAcl = isKnownEqual || (staged.hasAcl === false && wanted.hasAcl === false);
     for (const name of outputs) {
       await createAgain(from + name, `${workspace}/${basename(name)}`, { wanted, isSameAcl, isDownloaded });
@@ -86,9 +86,9 @@ async function setgidGroupOf(folder: string): Promise<number | undefined> {
   return (mode & SETGID) === 0 ? undefined : gid;
 }
 
-/** @param acl what `defaultAclsOf` has found for the folder from which `folder` has inherited its defaults */
+/** @param acl what `defaultAclOf` has found for the folder from which `folder` has inherited its defaults */
 async function defaultsOf(folder: string, acl: string | undefined, umask: number): Promise<Defaults> {
-  const hasAcl = acl === undefined ? await ignoresUmask(folder) : acl !== '';
+  const hasAcl = acl === undefined ? undefined : acl !== '';
   const sample = `${folder}/.reelhost-${randomUUID()}`;
   await mkdir(sample);
   const { gid, mode } = await lstat(sample);
