@@ -20,6 +20,30 @@ export interface DevicePublicKey {
   readonly publicKeyPem: string;
 }
 
+/** A key that is not stored yet. */
+export interface NewKey {
+  /** The raw 32 bytes, base64url without padding. */
+  readonly publicKey: string;
+  readonly privateKey: KeyObject;
+}
+
+export function newKey(): NewKey {
+  const { privateKey, publicKey } = generateKeyPairSync('ed25519');
+  return { publicKey: rawKeyOf(publicKey), privateKey };
+}
+
+/**
+ * Stores a key under the first free name of the series `device.pem`, `device-2.pem`, `device-3.pem` and so on.
+ * @param first the absolute path of the series' first file
+ * @throws CommandError unexpected if the key cannot be written
+ */
+export function storeUnderFreeName(first: string, key: NewKey): DevicePublicKey {
+  let stored = storeKey(first, key);
+  for (let count = 2; stored === undefined; count += 1)
+    stored = storeKey(first.replace(/\.pem$|$/, `-${count}$&`), key);
+  return stored;
+}
+
 /**
  * Creates the key.
  * @param out the file's path; `~/` is expanded, and missing folders are created with mode 0700
@@ -27,21 +51,25 @@ export interface DevicePublicKey {
  */
 export async function createDeviceKey(out: string): Promise<DevicePublicKey> {
   const file = expandHome(out);
-  const { privateKey, publicKey } = generateKeyPairSync('ed25519');
+  const stored = storeKey(file, newKey());
+  if (stored !== undefined) return stored;
+  throw new CommandError(
+    ExitCode.usage,
+    `${file} exists and was not changed; a new key would make this a new device. Choose another --out, or move the old key away first`,
+  );
+}
+
+/** @returns undefined if the file exists */
+function storeKey(file: string, { privateKey }: NewKey): DevicePublicKey | undefined {
   try {
     makePrivateFolder(dirname(file));
     writeWhole(file, privateKey.export({ format: 'pem', type: 'pkcs8' }).toString(), { replace: false });
   } catch (error) {
     const { code, path } = error as NodeJS.ErrnoException;
-    if (code === 'EEXIST' && path === file) {
-      throw new CommandError(
-        ExitCode.usage,
-        `${file} exists and was not changed; a new key would make this a new device. Choose another --out, or move the old key away first`,
-      );
-    }
+    if (code === 'EEXIST' && path === file) return undefined;
     throw new CommandError(ExitCode.unexpected, `cannot write ${file}: ${(error as Error).message}`, { cause: error });
   }
-  return describeKey(file, publicKey);
+  return describeKey(file, createPublicKey(privateKey));
 }
 
 /**
@@ -67,7 +95,11 @@ export function signWithDeviceKey(file: string, text: string): string {
 }
 
 function describeKey(file: string, key: KeyObject): DevicePublicKey {
+  return { file, publicKey: rawKeyOf(key), publicKeyPem: key.export({ format: 'pem', type: 'spki' }).toString() };
+}
+
+function rawKeyOf(key: KeyObject): string {
   const { x, crv } = key.export({ format: 'jwk' });
   if (x === undefined || crv !== 'Ed25519') throw new Error('this is not an Ed25519 key');
-  return { file, publicKey: x, publicKeyPem: key.export({ format: 'pem', type: 'spki' }).toString() };
+  return x;
 }

@@ -3,12 +3,16 @@
  * stored pairing record. The pairing request is stored before its code is shown to the user, and the approval is stored
  * as soon as it arrives.
  */
+import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { expandHome } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import type { DevicePublicKey } from '../host/device-key.js';
+import { defaultKeyFile } from '../host/device-command.js';
+import { type DevicePublicKey, newKey, readDeviceKey, storeUnderFreeName } from '../host/device-key.js';
 import { count } from '../terminal/amounts.js';
 import { printNotice } from '../terminal/terminal.js';
 import { awaitDecision } from './device-grant.js';
+import type { PlatformDevice } from './joining.js';
 import { type PairingRecord, readRecords, removeRecord, writeRecord } from './pairing-record.js';
 import {
   type Approval,
@@ -21,9 +25,8 @@ import {
 } from './platform-api.js';
 
 /** The inputs of one run of `join` with a platform. */
-export interface Applicant {
+export interface Application {
   readonly platform: Platform;
-  readonly key: DevicePublicKey;
   readonly name: string;
   /** The configuration file. */
   readonly config: string;
@@ -31,32 +34,60 @@ export interface Applicant {
   readonly say: (text: string) => void;
 }
 
+type Applicant = Application & { readonly key: DevicePublicKey };
+
+/** The key that the platform has paired, and the device that it belongs to. */
+export interface Obtained {
+  readonly key: DevicePublicKey;
+  /** The platform's approval, or the configured device if that is still paired. */
+  readonly device: Approval | PlatformDevice;
+}
+
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /**
- * @returns the approval, or `paired` if a device already has this key but no stored record names that device
+ * Continues the stored pairing, or keeps the configured device if that is still paired. Otherwise it pairs a new key,
+ * because a platform takes each key only once, even after its device has been removed.
  * @throws CommandError
  */
 export async function obtainApproval(
-  applicant: Applicant,
+  application: Application,
   stored: PairingRecord | undefined,
-): Promise<Approval | 'paired'> {
-  const { platform, key } = applicant;
-  // Ignore a record that was made for another key.
-  const { approval, grant } = stored?.publicKey === key.publicKey ? stored : ({} as Partial<PairingRecord>);
-  const current = approval && (await refreshApproval(platform, key.file, approval));
-  if (current !== undefined) return current;
-  if (grant !== undefined) {
-    const polled = await pollAndStore(applicant, grant);
-    if (polled.kind === 'approved') return polled.approval;
-    const isOpen = polled.kind === 'pending' || polled.kind === 'slowDown';
-    if (isOpen && Date.now() < grant.expiresAt) return await awaitApproval(applicant, grant);
-    if (polled.kind === 'failed') throw undecided(polled.why);
+  known: PlatformDevice | undefined,
+): Promise<Obtained> {
+  const { platform, name, config } = application;
+  const resumed = stored && (await resume(application, stored));
+  if (resumed !== undefined) return resumed;
+  if (known !== undefined && existsSync(known.keyFile)) {
+    const key = readDeviceKey(known.keyFile);
+    // For a removed device this opens a request, whose approval would fail. Its code is never shown, so it expires.
+    if ((await startPairing(platform, key, name)) === 'paired') return { key, device: known };
   }
-  const started = await startPairing(platform, key, applicant.name);
-  if (started === 'paired') return started;
-  store(applicant, { grant: started });
-  return await awaitApproval(applicant, started);
+  const unused = newKey();
+  const grant = await startPairing(platform, unused, name);
+  if (grant === 'paired')
+    throw new CommandError(ExitCode.notPaired, `${platform.url.host} refused a new key as already paired`);
+  // The key is stored only now, so that a mistyped address or a refused request leaves no file behind.
+  const key = storeUnderFreeName(expandHome(defaultKeyFile(config)), unused);
+  const applicant = { ...application, key };
+  store(applicant, { grant });
+  return { key, device: await awaitApproval(applicant, grant) };
+}
+
+/** @returns undefined if the record's key is gone, its device was removed, or its request is over */
+async function resume(application: Application, record: PairingRecord): Promise<Obtained | undefined> {
+  const { keyFile, publicKey, approval, grant } = record;
+  const key = existsSync(keyFile) ? readDeviceKey(keyFile) : undefined;
+  if (key?.publicKey !== publicKey) return undefined;
+  const current = approval && (await refreshApproval(application.platform, key.file, approval));
+  if (current !== undefined) return { key, device: current };
+  if (grant === undefined) return undefined;
+  const applicant = { ...application, key };
+  const polled = await pollAndStore(applicant, grant);
+  if (polled.kind === 'approved') return { key, device: polled.approval };
+  if (polled.kind === 'failed') throw undecided(polled.why);
+  const isOpen = (polled.kind === 'pending' || polled.kind === 'slowDown') && Date.now() < grant.expiresAt;
+  return isOpen ? { key, device: await awaitApproval(applicant, grant) } : undefined;
 }
 
 async function awaitApproval(applicant: Applicant, grant: Grant): Promise<Approval> {

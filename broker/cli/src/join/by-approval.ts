@@ -1,11 +1,10 @@
 /** Pairs with a ReelBolt platform for `reelhost join URL`. The platform's user approves the host in the dashboard. */
 import { shellWord } from '@reelhost/protocol/internal';
-import { expandHome, type HostPaths } from '../config/paths.js';
+import type { HostPaths } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { defaultKeyFile } from '../host/device-command.js';
 import { refuseUsedConfig } from '../setup/config-file.js';
 import { ask, canAsk } from '../setup/question.js';
-import { deviceKey, gatewayEntry } from '../setup/setup.js';
+import { gatewayEntry } from '../setup/setup.js';
 import { printNotice } from '../terminal/terminal.js';
 import { obtainApproval } from './approval.js';
 import { namesGateway, trustOf } from './gateway-trust.js';
@@ -35,18 +34,9 @@ export async function joinByApproval(request: JoinRequest): Promise<Joined> {
   const stored = readRecords(config).find(({ platform }) => platform === url.origin);
   const caFile = request.caFile ?? stored?.caFile ?? known?.caFile;
   const platform = { url, ca: readAuthority(caFile) };
-  const key = await deviceKey(known?.keyFile ?? stored?.keyFile ?? expandHome(defaultKeyFile(config)));
 
-  const obtained = await obtainApproval({ platform, key, name, config, caFile, say }, stored);
-  const approval = obtained === 'paired' ? undefined : obtained;
-  const device = approval ?? known;
-  if (device === undefined) {
-    const advice = `remove that device in the dashboard (${url.origin}/app/runners), or move the key away, then run the command again`;
-    throw new CommandError(
-      ExitCode.notPaired,
-      `${url.host} has already paired a device with the key ${key.file}, and does not say which: ${advice}`,
-    );
-  }
+  const { key, device } = await obtainApproval({ platform, name, config, caFile, say }, stored, known);
+  const approval = 'organizationId' in device ? device : undefined;
   if (approval !== undefined) await requireTrust(url, approval, [request.allowGateway, known?.gatewayUrl]);
   say(approval === undefined ? `${url.host} has paired this host already.` : `${url.host} has paired this host.`);
   const entry = { ...gatewayEntry(device.gatewayUrl, device.deviceId, key, caFile), platform_url: url.origin };

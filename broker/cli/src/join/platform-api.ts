@@ -81,7 +81,11 @@ const Refusal = z.object({ error: z.string().regex(/^[\w ]{1,60}$/) });
  * @returns the open request, or `paired` if a device has this key already
  * @throws CommandError that says what to do
  */
-export async function startPairing(platform: Platform, key: DevicePublicKey, name: string): Promise<Grant | 'paired'> {
+export async function startPairing(
+  platform: Platform,
+  key: Pick<DevicePublicKey, 'publicKey'>,
+  name: string,
+): Promise<Grant | 'paired'> {
   const arch = process.arch === 'x64' ? 'amd64' : process.arch;
   // Convert the key to standard base64, because the platform refuses base64url.
   const publicKey = Buffer.from(key.publicKey, 'base64url').toString('base64');
