@@ -7,7 +7,7 @@
  * The gateway matches its runners against whole lanes, and reads jobs only from the matching ones. It therefore never
  * scans the lanes that none of its runners can serve.
  */
-import type { Capabilities } from '@reelhost/reelbolt-protocol';
+import { advertisedNameOf, type Capabilities } from '@reelhost/reelbolt-protocol';
 import { isKeptForTasks, type Requirements, unmetRequirements } from '@reelhost/reelbolt-protocol/requirements';
 import { taskOpOf } from './task-ops.js';
 
@@ -78,7 +78,8 @@ interface Demand {
 type Offer = Pick<Capabilities, 'jobTypes' | 'runtimeImageDigest' | 'fontsetVersion' | 'maxOutputBytes'>;
 
 export function servesJobType({ jobType, requires }: Omit<Demand, 'maxOutputBytes'>, capabilities: Offer): boolean {
-  return capabilities.jobTypes.includes(jobType) && !isKeptForTasks(jobType, requires, capabilities);
+  const isAdvertised = advertisedNameOf(jobType, capabilities.jobTypes) !== undefined;
+  return isAdvertised && !isKeptForTasks(jobType, requires, capabilities);
 }
 
 /**

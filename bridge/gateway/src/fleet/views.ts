@@ -3,7 +3,7 @@
  * from the gateway's own record. The result and metrics that a runner reports are unverified, and appear under
  * `claims`.
  */
-import type { Capabilities } from '@reelhost/reelbolt-protocol';
+import { type Capabilities, withAllNames } from '@reelhost/reelbolt-protocol';
 import { uncheckedRequirements } from '@reelhost/reelbolt-protocol/requirements';
 import type { Drain } from '../core/causes.js';
 import type { JobSummary } from '../core/history.js';
@@ -151,7 +151,7 @@ export function runnersView(
     const { runnerId, kind, orgId } = identity;
     const { slots, container, agentVersion } = capabilities;
     const quarantined = connection.slotLimit === 0;
-    const jobTypes = isPaused || quarantined || welcomed.isOutdated ? [] : capabilities.jobTypes;
+    const jobTypes = isPaused || quarantined || welcomed.isOutdated ? [] : withAllNames(capabilities.jobTypes);
     const jobs = [...held.values()].map((one) => jobNow(one, ops));
     return [
       {

@@ -7,6 +7,7 @@ import { hash, randomUUID } from 'node:crypto';
 import {
   DEFAULT_IDLE_TIMEOUT_SEC,
   type GatewayDraft,
+  hostNameOf,
   isJsonObject,
   type JsonObject,
   MAX_SESSION_SEC,
@@ -157,12 +158,13 @@ export function demandOf(
   } as JsonObject;
   const flaw = malformedRequirement(requires);
   if (flaw !== undefined) throw bad(flaw);
-  const maxOutputBytes = Math.max(limits?.maxOutputBytes ?? OUTPUT_CAPS.get(jobType) ?? 4 * GIB, minOutputBytes ?? 0);
+  const outputCap = OUTPUT_CAPS.get(hostNameOf(jobType)) ?? 4 * GIB;
+  const maxOutputBytes = Math.max(limits?.maxOutputBytes ?? outputCap, minOutputBytes ?? 0);
   return { lane: laneOf(target, orgId, jobType, requires, avoidRunners ?? []), requires, maxOutputBytes };
 }
 
 function defaultSpec(jobType: string, executionId: string, stepId: string): string {
-  if (jobType === 'video.compile') return JSON.stringify({ executionId, stepId, mode: 'Reencode' });
+  if (hostNameOf(jobType) === 'video.compile') return JSON.stringify({ executionId, stepId, mode: 'Reencode' });
   if (jobType === 'remotion.workspace-session') {
     return JSON.stringify({ executionId, template: { name: 'default', version: '1' } });
   }

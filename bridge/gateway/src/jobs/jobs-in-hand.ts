@@ -3,7 +3,7 @@
  * the requests that wait for the job's op, and triggers the assignment of further jobs. The database records each
  * change first.
  */
-import { CLOSE_CODES, RawJson } from '@reelhost/reelbolt-protocol';
+import { advertisedNameOf, CLOSE_CODES, RawJson } from '@reelhost/reelbolt-protocol';
 import type { JobTokens, TokenClaims } from '../auth/tokens.js';
 import type { Canceller } from '../core/history.js';
 import { isTerminal } from '../core/transitions.js';
@@ -100,7 +100,8 @@ export class JobsInHand {
     runners.take(connection, held);
     tally.claims += 1;
     connection.declaredFreeSlots -= 1;
-    connection.send(assignOf(job, token.text), (lostMs) => {
+    const jobType = advertisedNameOf(job.jobType, connection.welcomed?.capabilities.jobTypes ?? []) ?? job.jobType;
+    connection.send(assignOf({ ...job, jobType }, token.text), (lostMs) => {
       if (connection.welcomed !== undefined) this.#slowOffers.interrupted(jobId, connection.welcomed.identity, lostMs);
     });
     const answerBy = job.answerBy ?? clock.now();

@@ -8,6 +8,7 @@ export { printable } from './fields.js';
 export type { Assign, Cancel, GatewayHeartbeat, Welcome } from './gateway-messages.js';
 export * from './hello-signature.js';
 export { type GatewayMessage, type Inbound, type Malformed, type RunnerMessage, readInbound } from './inbound.js';
+export * from './job-type-names.js';
 export * from './limits.js';
 export {
   CLOSE_CODES,

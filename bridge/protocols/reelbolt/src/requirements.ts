@@ -2,6 +2,7 @@
  * What a job can require of a runner. The specification has the two pins; the rest are optional fields, which it allows.
  * Each requirement is compared with the capability of the same name.
  */
+import { hostNameOf } from './job-type-names.js';
 import { compareVersions } from './versions.js';
 
 /** A runner must meet all of them, and have every entry of a list. */
@@ -88,7 +89,7 @@ export const ONLY_TASKS = 'only:tasks';
 
 /** Whether the job is video work, and the runner takes only jobs that require an op `task.NAME`. */
 export function isKeptForTasks(jobType: string, { ops }: Fields, capabilities: Fields): boolean {
-  if (jobType !== 'video.compile' || !meets('ops', ONLY_TASKS, capabilities.ops)) return false;
+  if (hostNameOf(jobType) !== 'video.compile' || !meets('ops', ONLY_TASKS, capabilities.ops)) return false;
   return !(Array.isArray(ops) && ops.some((op) => typeof op === 'string' && op.startsWith('task.')));
 }
 

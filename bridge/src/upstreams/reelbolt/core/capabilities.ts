@@ -9,6 +9,7 @@ import {
   CONTAINER_JOB_TYPE,
   CONTAINER_MODES,
   compareVersions,
+  hostNameOf,
   JOB_TYPES,
   type RejectReason,
   type RunnerDraft,
@@ -55,7 +56,7 @@ export function capabilitiesOf(runtimes: readonly RegisteredRuntime[], named: re
       const jobType = jobTypeOfTask(key);
       // A task that declares `ops` serves them within other executors' sessions, so it provides no job type.
       if (jobType === undefined || task.ops !== undefined) return [];
-      if (![...JOB_TYPES, ...named].includes(jobType)) return [];
+      if (![...JOB_TYPES, ...named.map(hostNameOf)].includes(jobType)) return [];
       return [{ jobType, attributes: task.attributes ?? {} }];
     }),
   );
@@ -165,6 +166,7 @@ export function unofferedOf(
     if (key.startsWith('reelhost.')) continue;
     if (jobType === undefined) found.set(key, FOR_LOCAL_CLIENTS);
     else if (jobTypes.includes(jobType)) continue;
+    else if (hostNameOf(jobType) !== jobType) found.set(key, `must be named ${sessionTaskKey(hostNameOf(jobType))}`);
     else if (ops !== undefined) found.set(key, `adds the ops ${ops.join(', ')} to the sessions of others`);
     else if (jobType === CONTAINER_JOB_TYPE) found.set(key, 'needs a container runtime');
     else found.set(key, `unknown to the protocol; if your gateway knows it, add "${jobType}" to job_types`);

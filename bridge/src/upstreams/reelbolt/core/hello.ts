@@ -1,5 +1,5 @@
 /** Writes `hello`: who this runner is and what it can do. */
-import { type Auth, PROTOCOL_VERSION, writeOutbound } from '@reelhost/reelbolt-protocol';
+import { type Auth, PROTOCOL_VERSION, withAllNames, writeOutbound } from '@reelhost/reelbolt-protocol';
 import { REDIAL } from './close-codes.js';
 import { listedJobs } from './leases.js';
 import { declareModels } from './relay/model-offer.js';
@@ -23,6 +23,7 @@ export function sayHello(context: StepContext, auth: Auth | null, generation: nu
     arch,
     slots,
     ...context.state.capabilities,
+    jobTypes: withAllNames(context.state.capabilities.jobTypes),
     ...(labels.length > 0 && { labels }),
     ...(relay !== null && { localLlm: declareModels(relay) }),
   };

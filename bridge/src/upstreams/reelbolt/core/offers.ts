@@ -8,6 +8,7 @@ import {
   type Assign,
   DEFAULT_IDLE_TIMEOUT_SEC,
   type GatewayMessage,
+  hostNameOf,
 } from '@reelhost/reelbolt-protocol';
 import { absentTaskOps } from './absent-tasks.js';
 import { answer, problem } from './answers.js';
@@ -45,8 +46,9 @@ type AssignMessage = Extract<GatewayMessage, { type: 'assign' }>;
 /** Handles `assign`. Answers it at once, or stores it as an offer until the broker has answered a liveness probe. */
 export function assigned(context: StepContext, message: AssignMessage): void {
   const { state, now } = context;
-  const { jobId, payload } = message;
-  const job = jobOf(message, now, isOwnGateway(state));
+  const { jobId } = message;
+  const payload = { ...message.payload, jobType: hostNameOf(message.payload.jobType) };
+  const job = jobOf({ ...message, payload }, now, isOwnGateway(state));
   const held = state.jobs.get(jobId);
   const offered = state.offers.get(jobId);
   const known = held ?? offered?.job;

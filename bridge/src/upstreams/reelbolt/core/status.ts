@@ -26,6 +26,10 @@ type StatusName =
   | Exclude<Problem['code'], 'unreachable'>
   | 'stopped';
 
+const FOREIGN_MINIMUM =
+  "that number may be a version of ReelBolt's own runner, which no update of reelhost reaches: ask the operator to lower " +
+  'RUNNER_MIN_AGENT_VERSION, unless a newer reelhost has that version';
+
 export function statusOf(state: BridgeState, now: number): StatusView {
   const [name, reason] = nameOf(state);
   const { link, drain, ended } = state;
@@ -35,6 +39,7 @@ export function statusOf(state: BridgeState, now: number): StatusView {
     state: name,
     healthy: name === 'connected' || name === 'paused' || name === 'starting' || name === 'draining',
     reason,
+    ...(name === 'update_required' && gatewayKind === 'other' && { fix: FOREIGN_MINIMUM }),
     dialAt: isWaiting && Number.isFinite(link.redialAt) ? link.redialAt : null,
     runnerId: link.phase === 'open' ? link.runnerId : null,
     slots: state.settings.slots,
