@@ -35,13 +35,15 @@ export function newKey(): NewKey {
 /**
  * Stores a key under the first free name of the series `device.pem`, `device-2.pem`, `device-3.pem` and so on.
  * @param first the absolute path of the series' first file
+ * @param reserved a path that is not free, even if its file is missing
  * @throws CommandError unexpected if the key cannot be written
  */
-export function storeUnderFreeName(first: string, key: NewKey): DevicePublicKey {
-  let stored = storeKey(first, key);
-  for (let count = 2; stored === undefined; count += 1)
-    stored = storeKey(first.replace(/\.pem$|$/, `-${count}$&`), key);
-  return stored;
+export function storeUnderFreeName(first: string, key: NewKey, reserved?: string): DevicePublicKey {
+  for (let count = 1; ; count += 1) {
+    const file = count === 1 ? first : first.replace(/\.pem$|$/, `-${count}$&`);
+    const stored = file === reserved ? undefined : storeKey(file, key);
+    if (stored !== undefined) return stored;
+  }
 }
 
 /**

@@ -56,7 +56,7 @@ export async function obtainApproval(
   known: PlatformDevice | undefined,
 ): Promise<Obtained> {
   const { platform, name, config } = application;
-  const resumed = stored && (await resume(application, stored));
+  const resumed = stored && (await resume(application, stored, known));
   if (resumed !== undefined) return resumed;
   if (known !== undefined && existsSync(known.keyFile)) {
     const key = readDeviceKey(known.keyFile);
@@ -68,14 +68,18 @@ export async function obtainApproval(
   if (grant === 'paired')
     throw new CommandError(ExitCode.notPaired, `${platform.url.host} refused a new key as already paired`);
   // The key is stored only now, so that a mistyped address or a refused request leaves no file behind.
-  const key = storeUnderFreeName(expandHome(defaultKeyFile(config)), unused);
+  const key = storeUnderFreeName(expandHome(defaultKeyFile(config)), unused, known?.keyFile);
   const applicant = { ...application, key };
   store(applicant, { grant });
   return { key, device: await awaitApproval(applicant, grant) };
 }
 
-/** @returns undefined if the record's key is gone, its device was removed, or its request is over */
-async function resume(application: Application, record: PairingRecord): Promise<Obtained | undefined> {
+/** @returns undefined if the record's key is gone, its device was removed, or its request cannot succeed */
+async function resume(
+  application: Application,
+  record: PairingRecord,
+  known: PlatformDevice | undefined,
+): Promise<Obtained | undefined> {
   const { keyFile, publicKey, approval, grant } = record;
   const key = existsSync(keyFile) ? readDeviceKey(keyFile) : undefined;
   if (key?.publicKey !== publicKey) return undefined;
@@ -87,7 +91,8 @@ async function resume(application: Application, record: PairingRecord): Promise<
   if (polled.kind === 'approved') return { key, device: polled.approval };
   if (polled.kind === 'failed') throw undecided(polled.why);
   const isOpen = (polled.kind === 'pending' || polled.kind === 'slowDown') && Date.now() < grant.expiresAt;
-  return isOpen ? { key, device: await awaitApproval(applicant, grant) } : undefined;
+  // A stored request for the configured device's key cannot be approved, because the platform has taken that key.
+  return isOpen && keyFile !== known?.keyFile ? { key, device: await awaitApproval(applicant, grant) } : undefined;
 }
 
 async function awaitApproval(applicant: Applicant, grant: Grant): Promise<Approval> {
