@@ -20,7 +20,7 @@ import { type EnvFlags, namesOf, readEnvFlags, warnOfScheduledValues } from '../
 import { readOperands, warnOfUnusedKeys } from '../submit/operands.js';
 import { withOrder } from '../submit/order-writer.js';
 import { lookUpTask, requireArguments } from '../submit/task-host.js';
-import { meansTask, refuseShellText } from '../submit/task-or-command.js';
+import { meansTask, refuseCommandAsTask } from '../submit/task-or-command.js';
 import { printNotice } from '../terminal/terminal.js';
 
 type Declaration = Omit<Parameters<BrokerClient['schedule']>[0], 'task' | 'args'>;
@@ -51,7 +51,7 @@ export async function readScheduledWork(
   const declare = async (declaration: Declaration): Promise<void> => {
     const client = await openHost();
     const facts = await lookUpTask(client, task);
-    await refuseShellText(client, words, facts, 'schedules add');
+    await refuseCommandAsTask(client, words, facts, 'schedules add');
     const args = argsFor(facts);
     warnOfUnusedKeys(task, facts, [{ args }]);
     requireArguments(task, facts, args);

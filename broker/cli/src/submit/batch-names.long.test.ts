@@ -91,3 +91,43 @@ test('mistakes in a submission are named', async ({ owner }) => {
   expect(await owner.ok('jobs', '--find', 'xé')).toContain('Xé');
   expect((await owner.run('jobs', '--find', 'xe')).out).not.toContain('Xé');
 });
+
+test('jobs of --jsonl whose names would be equal get the number of their line', async ({ owner }) => {
+  await owner.up(TRAIN);
+  const names = async (...words) =>
+    linesOf((await owner.run('submit', 'train', '--wait', '--jsonl', 'sweep', ...words)).out).map(({ name }) => name);
+  owner.write('sweep', '{"lr":0.01,"token":"a"}\n{"lr":0.1}\n\n{"lr":0.01,"token":"b"}\n{}\n{}');
+  expect(await names()).toEqual(['train lr=0.01 #1', 'train lr=0.1', 'train lr=0.01 #4', 'train #5', 'train #6']);
+  expect(await names('--name', '{}: run {}')).toEqual([1, 2, 4, 5, 6].map((line) => `${line}: run ${line}`));
+
+  // These names differ only beyond the length of a name, and the number needs the room of one more word.
+  const pairs = [...'abcdefghij'].map((key) => `${key}=2.30866541540984e-0005`);
+  const wide = (last) => `{${pairs.map((pair) => pair.replace(/(.)=/, '"$1":'))},"zzzzzzzzzzzz":${last}}`;
+  owner.write('sweep', `${'\n'.repeat(999_999)}${wide(1)}\n${wide(2)}\n{}`);
+  const cut = ['train', ...pairs.slice(0, 9), '…'].join(' ');
+  expect(await names()).toEqual([`${cut} #1000000`, `${cut} #1000001`, 'train']);
+});
+
+test('a file in place of a task is refused, unless a task has its name', async ({ owner }) => {
+  await owner.up(TRAIN);
+  for (const file of ['x.sh', 'train', 'folder/file']) owner.write(file, '#!/bin/sh\necho ran', 0o700);
+  owner.write('sweep', '{}');
+  for (const [words, advice] of [
+    ['submit ./x.sh', 'submit -- ./x.sh'],
+    ['submit x.sh', 'submit -- ./x.sh'],
+    ['submit x.sh lr=1', 'submit -- ./x.sh lr=1'],
+    ['submit ./x.sh {}', "submit -- ./x.sh '{}'"],
+    ['submit ./x.sh --jsonl sweep', 'submit -- ./x.sh'],
+    ['submit folder/file', 'submit -- folder/file'],
+    ['schedules add --every 1h ./x.sh', 'schedules add … -- ./x.sh'],
+  ])
+    expect(await owner.run(...words.split(' '))).toMatchObject({
+      code: 2,
+      err: expect.stringContaining(`${advice}\n`),
+    });
+  expect(await owner.ok('jobs')).toBe('no jobs in the history');
+  expect(await owner.ok('submit', '--wait', '--no-outputs', '--', './x.sh')).toContain('ran');
+  await owner.ok('submit', '--wait', 'train');
+  for (const words of [['folder'], ['x.sh', '{}']])
+    expect(await owner.job(await owner.ok('submit', ...words))).toMatchObject({ task: words[0], state: 'waiting' });
+});

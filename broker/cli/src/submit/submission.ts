@@ -10,7 +10,7 @@ import { countJobs, parseArgumentLines, readInput } from './arguments.js';
 import { commandBatch } from './command-batch.js';
 import { type CommandFlags, commandOrder, refuseOutputs, serveCommands } from './command-job.js';
 import { mapLines } from './command-list.js';
-import { filledName, withNumberNames } from './default-job-name.js';
+import { filledName, withLineNames } from './default-job-name.js';
 import { refuseDescriptors, refuseDescriptorsIn } from './descriptor-paths.js';
 import { stdinFrom, stepStdinFrom, warnOfDroppedInput } from './job-stdin.js';
 import {
@@ -25,7 +25,7 @@ import { ownLogWarnings } from './log-in-inputs.js';
 import { readBatchOperands, readOperands, warnOfUnusedKeys } from './operands.js';
 import { type Input, type Order, openOrders, ownsHost } from './order-writer.js';
 import { lookUpTask, requireArguments, type TaskFacts } from './task-host.js';
-import { meansTask, refuseShellText, withCommandHint } from './task-or-command.js';
+import { meansTask, refuseCommandAsTask, withCommandHint } from './task-or-command.js';
 import { warnOfUnappliedEdits } from './unapplied-edits.js';
 
 export interface SubmissionFlags extends CommandFlags {
@@ -99,16 +99,14 @@ export async function readSubmission(
   if (jobsFor === undefined) return undefined;
   const client = await openHost();
   const found = await lookUpTask(client, task, !isStep);
-  if (!isBatch) await refuseShellText(client, words, found, 'submit');
+  await refuseCommandAsTask(client, words, found, 'submit', isBatch);
   // Warn before checking the arguments, because an edit that the host has not loaded may be why they are rejected.
   await warnOfUnappliedEdits(found);
   const facts = found.isNamed
     ? found
     : { ...found, warning: withCommandHint(found.warning ?? '', words, isAfterSeparator, env) };
-  // A job for a fleet has a default name of its own, which already shows its file and its numbers.
-  const hasOtherName = flags.name !== undefined || facts.isSent === true;
   const inputs: readonly Input[] =
-    batch === undefined ? jobsFor(facts) : hasOtherName ? batch : withNumberNames(task, batch);
+    batch === undefined ? jobsFor(facts) : withLineNames(task, batch, flags.name, facts.isSent === true);
   warnOfUnusedKeys(task, facts, batch ?? inputs.slice(0, 1).map(({ args }) => ({ args })));
   for (const { args, line } of inputs) requireArguments(task, facts, args, line ? `line ${line}: ` : '');
   for (const { args } of inputs) refuseDescriptorsIn(args.text);

@@ -3,6 +3,7 @@
  * for an executor that connects later. A name alone means a task if the host or its journal knows that task, and
  * otherwise a command.
  */
+import { existsSync, statSync } from 'node:fs';
 import { commandLine } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { inspect } from '../client/connect/connection.js';
@@ -19,6 +20,8 @@ import { lookUpTask, type TaskFacts } from './task-host.js';
 const COMMAND_FLAGS = ['stdin', 'follow', 'at', 'runIf', 'outputs', 'noOutputs', 'mergeOutput'] as const;
 /** Matches a versioned task name, such as `acme.transcribe.v1`. */
 const VERSIONED_KEY = /^[\w.-]+\.v\d+$/;
+const JSON_OPERAND = /^\s*\{|^-$/;
+const PATH_START = /^[.~]{0,2}\//;
 /** If the broker has not recorded a name as a task, this many of the newest jobs with that task name are checked. */
 const JOBS_READ = 100;
 
@@ -33,11 +36,11 @@ export async function meansTask(
 ): Promise<boolean> {
   const [name = '', json] = words;
   const { jsonl, stdin } = flags;
-  if (name === '' || words.length > 2 || (json !== undefined && !/^\s*\{|^-$/.test(json))) return false;
+  if (name === '' || words.length > 2 || (json !== undefined && !JSON_OPERAND.test(json))) return false;
   const hasArguments = (json ?? jsonl) !== undefined;
   const suggestsCommand = namesOf(env).length > 0 || COMMAND_FLAGS.some((flag) => flags[flag] !== undefined);
   if (whyNoProgram(name, env) !== null) {
-    if (hasArguments ? !/^[.~]{0,2}\//.test(name) : !suggestsCommand && VERSIONED_KEY.test(name)) return true;
+    if (hasArguments ? !PATH_START.test(name) : !suggestsCommand && VERSIONED_KEY.test(name)) return true;
     const client = await openHost();
     const facts = await lookUpTask(client, name);
     if (facts.isNamed || (!suggestsCommand && mayBeLoading(name, facts))) return true;
@@ -64,21 +67,34 @@ export async function meansTask(
 }
 
 /**
- * Refuses a whole command line in place of a task's name, because its job would wait for ever. A task that really has
- * such a name passes if it is known, or if arguments follow it.
+ * Refuses a file or a whole command line in place of a task's name, because its job would wait for ever. A task that
+ * really has such a name passes if it is known, or if its arguments follow.
+ * @param hasJsonl whether the arguments come from `--jsonl`
  * @throws CommandError usage
  */
-export async function refuseShellText(
+export async function refuseCommandAsTask(
   client: BrokerClient,
   words: readonly string[],
-  { isNamed }: TaskFacts,
+  facts: TaskFacts,
   command: 'submit' | 'schedules add',
+  hasJsonl = false,
 ): Promise<void> {
-  const [text = ''] = words;
-  if (isNamed || words.length > 1 || !/[\s|&;]/.test(text) || (await journalUse(client, text)) === 'served') return;
-  const flags = command === 'submit' ? '' : ' …';
-  const advice = `to run it in a shell, write: reelhost ${command}${flags} -- sh -c ${commandLine([text])}`;
+  if (facts.isNamed) return;
+  const [name = '', ...operands] = words;
+  const hasJson = hasJsonl || JSON_OPERAND.test(operands[0] ?? '');
+  let advice: string;
+  const submit = `reelhost ${command}${command === 'submit' ? '' : ' …'} --`;
+  if ((!hasJson || PATH_START.test(name)) && !mayBeLoading(name, facts) && isFile(name))
+    advice = `to run the file, write: ${submit} ${commandLine([name.includes('/') ? name : `./${name}`, ...operands])}`;
+  else if (!hasJsonl && operands.length === 0 && /[\s|&;]/.test(name))
+    advice = `to run it in a shell, write: ${submit} sh -c ${commandLine([name])}`;
+  else return;
+  if ((await journalUse(client, name)) === 'served') return;
   throw new CommandError(ExitCode.usage, `this host has no task of that name; ${advice}`);
+}
+
+function isFile(path: string): boolean {
+  return existsSync(path) && statSync(path).isFile();
 }
 
 /** Whether the name may be a task of an executor that is starting for the first time, and has not registered yet. */
