@@ -2,7 +2,7 @@
 export { awakeClock } from './awake-clock.js';
 export type { DependencyView, EndedJobs } from './broker-messages.js';
 export { isName } from './enqueue-options.js';
-export { rawMemberOf } from './envelope.js';
+export { isBoundedText, rawMemberOf } from './envelope.js';
 export * from './full-disk.js';
 export {
   capacityOf,

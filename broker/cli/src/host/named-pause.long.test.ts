@@ -46,7 +46,7 @@ describe.concurrent('named pauses', () => {
     const listed = async (...flags) => (await json(owner, 'jobs', ...flags)).jobs.map(({ id }) => id);
     expect(await listed('--queue', 'cnn')).toEqual([c, b, a]);
     expect(await listed('--queue', 'default', '--waiting')).toEqual([dependent]);
-    expect(await owner.ok('jobs', '--queue', 'none')).toBe('no job matches');
+    expect(await owner.ok('jobs', '--queue', 'cnn', '--done')).toBe('no job matches');
     end(owner, 'other');
     await owner.ok('wait', '--queue', 'default', '--running');
     expect((await owner.run('wait', '--all', '--timeout', '1s')).code).toBe(6);

@@ -33,6 +33,7 @@ import {
   UNFINISHED,
 } from '../client/jobs/job-filter.js';
 import { shortId } from '../client/jobs/job-ids.js';
+import { requireQueues } from '../client/jobs/known-queues.js';
 import { CANCEL_WITHIN_MS, untilStopped } from '../client/progress/job-progress.js';
 import { readSteps } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
@@ -100,6 +101,7 @@ async function cancelMatches(filter: JobFilter, options: CancelOptions): Promise
   const ends = new Map<string, { readonly state: JobState } & Cancelled>();
   const waits = new CancelWait();
   const { foreign, dependents, notices } = await withBroker(options, async (client, host) => {
+    await requireQueues(client, host, filter.queues);
     const notices = await furtherFilesNotices(client, filter, host);
     const cancelState = async (state: JobState, until: number): Promise<number> => {
       const { jobs, foreign } = await selectJobs(client, { ...filter, states: [state] }, host.runs);

@@ -9,6 +9,7 @@ import { furtherFilesNotices } from '../client/jobs/further-files.js';
 import { inBatches, type JobEntry } from '../client/jobs/history.js';
 import { actionFilter, type FilterFlags, isLocal, printForeignCount, selectJobs } from '../client/jobs/job-filter.js';
 import { findJobs, shortId } from '../client/jobs/job-ids.js';
+import { requireQueues } from '../client/jobs/known-queues.js';
 import { stepRefusal } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -30,6 +31,7 @@ export async function changePriority(words: readonly string[], options: Priority
   const filter = actionFilter(ids, options, ['waiting']);
   const { jobs, foreign, refusals, sent, notices } = await withBroker(options, async (client, host) => {
     const { runs } = host;
+    await requireQueues(client, host, filter?.queues);
     const found = filter
       ? await selectJobs(client, { ...filter, states: ['waiting'] }, runs)
       : { jobs: await findJobs(client, ids), foreign: 0 };

@@ -17,6 +17,7 @@ import {
   selectJobs,
 } from '../client/jobs/job-filter.js';
 import { findJobs, shortId } from '../client/jobs/job-ids.js';
+import { requireQueues } from '../client/jobs/known-queues.js';
 import { isAwaited } from '../client/state-dir/awaited-jobs.js';
 import { stepRefusal } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
@@ -40,7 +41,7 @@ export async function remove(ids: readonly string[], options: RemoveOptions): Pr
   // These variables are outside the callback, because `withBroker` may call it again.
   const removed = new Set<string>();
   let named: readonly JobEntry[] | undefined;
-  const { refusals, foreign, ofPrograms } = await withBroker(options, async (client, { runs }) => {
+  const { refusals, foreign, ofPrograms } = await withBroker(options, async (client, host) => {
     if (filter === undefined) {
       named ??= await findJobs(client, ids);
       return {
@@ -49,7 +50,8 @@ export async function remove(ids: readonly string[], options: RemoveOptions): Pr
         ofPrograms: 0,
       };
     }
-    const { jobs, foreign } = await selectJobs(client, { ...filter, states: filter.states ?? FINISHED }, runs);
+    if (removed.size === 0) await requireQueues(client, host, filter.queues);
+    const { jobs, foreign } = await selectJobs(client, { ...filter, states: filter.states ?? FINISHED }, host.runs);
     const views = await readViews(client, jobs);
     const own = jobs.filter(
       ({ id }) => filter.tasks !== undefined || (!isAwaited(requireStateDir(client), id) && isFromCli(views.get(id))),

@@ -6,6 +6,7 @@ import { versionWarnings } from '../client/health/host-version.js';
 import type { JobEntry } from '../client/jobs/history.js';
 import { type FilterFlags, filterOf, listJobs } from '../client/jobs/job-filter.js';
 import { listedName } from '../client/jobs/job-names.js';
+import { requireQueues } from '../client/jobs/known-queues.js';
 import { stillStopping } from '../client/jobs/stopping-jobs.js';
 import { readUniqueIds } from '../client/jobs/unique-ids.js';
 import { GATEWAY_PAUSE, readBridgeStatus } from '../client/state-dir/bridge-status.js';
@@ -43,7 +44,9 @@ export async function jobs(id: string | undefined, options: JobsOptions): Promis
   const limit = options.limit ?? (all === true ? Number.POSITIVE_INFINITY : usual);
   const { found, isCut, hostRuns, stateDir, totals, outages, warnings, failure, formatId, stopping } = await withBroker(
     options,
-    async (client, { runs, stateDir }) => {
+    async (client, host) => {
+      const { runs, stateDir } = host;
+      await requireQueues(client, host, filter.queues);
       const { jobs, isCut } = await listJobs(client, filter, runs, limit);
       if (runs && json !== true) await warnAboutHost(stateDir, client.terms.brokerVersion);
       const totals = isCut && json !== true ? await readTotals(client, filter, runs) : undefined;

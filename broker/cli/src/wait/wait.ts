@@ -18,6 +18,7 @@ import {
   UNFINISHED,
 } from '../client/jobs/job-filter.js';
 import { findJobs, singleJobIds } from '../client/jobs/job-ids.js';
+import { requireQueues } from '../client/jobs/known-queues.js';
 import { INTERRUPTED } from '../client/progress/job-progress.js';
 import { untilEnd } from '../client/progress/job-wait.js';
 import { readStepWarnings } from '../client/steps/step-warnings.js';
@@ -96,6 +97,8 @@ async function waitForMatches(filter: JobFilter, options: WaitOptions): Promise<
   const search = (...wanted: JobFilter[]): Promise<Matches> =>
     withBroker(options, async (client, host) => {
       const { runs } = host;
+      // Check only at first, because the last jobs of a queue may be removed during the wait.
+      if (seen.size === 0) await requireQueues(client, host, filter.queues);
       const notices = await furtherFilesNotices(client, filter, host);
       const found: Selection[] = [];
       for (const each of wanted) found.push(await selectJobs(client, each, runs));

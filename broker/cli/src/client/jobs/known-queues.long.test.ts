@@ -1,0 +1,57 @@
+/** A misspelt queue is named, on a real host and without one. */
+import { expect } from 'vitest';
+import { test } from '../../../tests/owner.js';
+
+const refusal = (text: string) => ({ code: 2, out: '', err: expect.stringContaining(text) });
+
+test('a filter refuses a queue that nothing names, and takes any other', async ({ owner }) => {
+  await owner.up('[queues]\nlimited = 1');
+  const id = await owner.ok(
+    'submit',
+    '--no-outputs',
+    '--queue',
+    'cnn',
+    '--',
+    'sh',
+    '-c',
+    'until [ -e go ]; do sleep 0.1; done',
+  );
+  for (const command of ['wait', 'jobs', 'cancel', 'retry', 'clean', 'edit', 'priority 1'])
+    expect(await owner.run(...command.split(' '), '--queue', 'default', '--queue', 'cnm')).toMatchObject(
+      refusal('did you mean cnn?'),
+    );
+  expect(await owner.run('wait', '--queue', 'unlike')).toMatchObject(refusal('no job has the queue "unlike"'));
+  expect((await owner.run('wait', '--queue', 'cnn', '--timeout', '1s')).code).toBe(6);
+
+  owner.write('go');
+  await owner.ok('wait', id);
+  owner.write('lines', [...Array(40).keys()].join('\n'));
+  await owner.ok('submit', '--no-outputs', '--delay', '100h', '--queue', 'newer', '--batch', 'lines', '--', 'echo');
+  await owner.ok('pause', '--queue', 'paused');
+  await owner.ok('schedules', 'add', '--cron', '0 0 29 2 *', '--queue', 'yearly', '--', 'true');
+  const known = ['cnn', 'default', 'limited', 'paused', 'yearly'].flatMap((queue) => ['--queue', queue]);
+  // The running host still has the table that the file has lost.
+  owner.configure('');
+  await owner.ok('wait', ...known);
+  await owner.ok('stop', '--wait');
+  owner.configure('[queues]\nlimited = 1\nadded = 1');
+  await owner.ok('wait', ...known, '--queue', 'added');
+  expect(await owner.run('wait', '--queue', 'Newer')).toMatchObject(refusal('did you mean newer?'));
+});
+
+test('pause and [queues] take exactly the names that a job can have', async ({ owner }) => {
+  const longest = `${'é'.repeat(127)}x`;
+  expect(await owner.run('pause', '--queue', `${longest}x`)).toMatchObject(refusal('at most 255 bytes'));
+  for (const [name, problem] of [
+    [`${longest}x`, 'at most 255 bytes'],
+    ['a\\u0000b', 'NUL'],
+  ]) {
+    owner.configure(`[queues]\n"${name}" = 1`);
+    const { code, err } = await owner.run('up', '--check');
+    expect([code === 0, err]).toEqual([false, expect.stringContaining(problem)]);
+  }
+  await owner.up(`[queues]\n"${longest}" = 1`);
+  await owner.ok('pause', '--queue', longest);
+  expect((await owner.run('submit', '--queue', longest, '--', 'true')).err).toContain('new jobs wait');
+  expect((await owner.run('submit', '--queue', `${longest}x`, '--', 'true')).code).toBe(2);
+});
