@@ -34,12 +34,22 @@ test('a typed line that is accepted has the words that bash finds in it', () => 
   expect(accepted.map(({ words }) => words)).toEqual(found.map((text) => text.split('\0').slice(1, -1)));
 });
 
+test('brackets that a shell takes as text need no quotes', () => {
+  const words = ['[', ']', 'a[]', '{}', '{uses.gpu},{after.id}', 'a,b}', '{a,', '../{x}'];
+  expect(commandWords(words.join(' '))).toEqual(words);
+  expect(commandWords(`{a','b} '['ab] \\?`)).toEqual(['{a,b}', '[ab]', '?']);
+});
+
 test.each([
   ['make && make install', "no shell reads the & here; put it in single quotes, or write: sh -c '…'"],
   ['echo a > b', 'the > here'],
   ['echo "$HOME"', 'the $ here'],
   ['echo $(date)', 'the $ here'],
   ['rm *.tmp', 'the * here'],
+  ['rm a?', 'the ? here'],
+  ["rm x['a'b]", 'the […] here'],
+  ['echo {a,{b}}', 'the {…} here'],
+  ['echo {1..3}', 'the {…} here'],
   ['ls ~/x', 'the ~ here'],
   ['paint #fff', 'the # here'],
   ["echo 'a", 'a quote is not closed'],

@@ -9,7 +9,7 @@ const DOLLAR_QUOTED = /\$'((?:[^'\\]|\\.)*)'/sy;
 const DOUBLE_QUOTED = /"((?:[^"\\]|\\.)*)"/sy;
 const ESCAPED = /\\(.)/sy;
 /** Excludes the other spaces and the curly quotes that word processors insert, because they only look like syntax. */
-const PLAIN = /([^\s'"\\|&;<>()$`*‘’“”]+)/y;
+const PLAIN = /([^\s'"\\|&;<>()$`*?‘’“”]+)/y;
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', '\\': '\\', "'": "'", '"': '"' };
 
 /** Each kind of piece that a word consists of, with the function that decodes it. */
@@ -32,10 +32,10 @@ export function commandWords(line: string): string[] {
     at = pattern.lastIndex;
     return match[1];
   };
-  const takePiece = (): string => {
+  const takePiece = (): { readonly text: string; readonly isQuoted: boolean } => {
     for (const [pattern, decode] of PIECES) {
       const text = take(pattern);
-      if (text !== undefined) return decode(text);
+      if (text !== undefined) return { text: decode(text), isQuoted: pattern !== PLAIN };
     }
     throw unreadable(line.slice(at));
   };
@@ -43,12 +43,34 @@ export function commandWords(line: string): string[] {
   while (at < line.length) {
     if (/[~#]/.test(line.charAt(at))) throw needsShell(line.charAt(at));
     let word = '';
-    while (/[^ \t]/.test(line.charAt(at))) word += takePiece();
+    let shape = '';
+    while (/[^ \t]/.test(line.charAt(at))) {
+      const { text, isQuoted } = takePiece();
+      word += text;
+      shape += isQuoted ? '_' : text;
+    }
+    refuseBrackets(shape);
     if (word.includes('\0')) throw new SyntaxError('a command cannot contain NUL');
     words.push(word);
     take(BLANKS);
   }
   return words;
+}
+
+/**
+ * Refuses `[ab]`, `{a,b}` and `{1..3}`. Other brackets, as in `[ -e x ]` and `{}`, are text to a shell too.
+ * @param shape a word in which `_` stands for each quoted piece
+ */
+function refuseBrackets(shape: string): void {
+  const opening = shape.indexOf('[');
+  if (opening >= 0 && shape.includes(']', opening + 2)) throw needsShell('[…]');
+  /** For each open brace, whether it holds a list. */
+  const open: boolean[] = [];
+  for (const [token] of shape.matchAll(/[{},]|\.\./g)) {
+    if (token === '{') open.push(false);
+    else if (token !== '}') open.fill(true, -1);
+    else if (open.pop() === true) throw needsShell('{…}');
+  }
 }
 
 function decodeDollarQuoted(text: string): string {

@@ -9,7 +9,7 @@ import { inBatches, type JobEntry, newestFirst } from '../client/jobs/history.js
 /** The broker's view of each job, by its id. Undefined for a job that is gone. */
 export type JobViews = ReadonlyMap<string, JobView | undefined>;
 
-export async function readViews(client: Broker, jobs: readonly JobEntry[]): Promise<JobViews> {
+export async function readViews(client: Broker, jobs: readonly Pick<JobEntry, 'id'>[]): Promise<JobViews> {
   return new Map(
     await inBatches(jobs, async ({ id }) => [id, (await inspect(client, 'jobs', { id, limit: 1 })).data[0]] as const),
   );

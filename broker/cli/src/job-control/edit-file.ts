@@ -21,6 +21,10 @@ const HEAD = `# Correct the commands, then save and quit. Unchanged and deleted 
 # Quote as in a shell. No shell runs a line, so nothing is expanded.
 `;
 
+/** Linux refuses to start a program with a longer argument. */
+const MAX_WORD_BYTES = 131_071;
+const LONG_WORD = `a word has more than ${MAX_WORD_BYTES} bytes, which Linux cannot pass to a program; put it in a file`;
+
 export function editText(jobs: readonly ListedCommand[]): string {
   const isAmbiguous = new Set(jobs.map(shortId)).size < jobs.length;
   return HEAD + jobs.map((job) => `${isAmbiguous ? job.id : shortId(job)} ${commandLine(job.argv)}\n`).join('');
@@ -44,13 +48,14 @@ export function readChanges<Job extends ListedCommand>(
   for (const [at, line] of linesOf(saved).entries()) {
     if (/^\s*(?:#|$)/.test(line)) continue;
     try {
-      const [id = '', ...argv] = commandWords(line);
+      const [id = '', ...argv] = wordsOf(line);
       const job = byId.get(id);
       if (job === undefined) throw new SyntaxError('it does not begin with the id of a job that was opened');
       if (seen.has(job)) throw new SyntaxError(`${id} has a line already; delete one of the two`);
       seen.add(job);
       if (isDeepStrictEqual(argv, job.argv)) continue;
       if (!argv[0]) throw new SyntaxError('it has no program; to leave the job as it is, delete the line');
+      if (argv.some((word) => Buffer.byteLength(word) > MAX_WORD_BYTES)) throw new SyntaxError(LONG_WORD);
       const problem = problemOf({ job, argv });
       if (problem !== null) throw new SyntaxError(problem);
       changes.push({ job, argv });
@@ -61,6 +66,15 @@ export function readChanges<Job extends ListedCommand>(
   }
   if (problems.length > 0) throw new CommandError(ExitCode.usage, [...problems, 'no job was changed'].join('\n'));
   return changes;
+}
+
+function wordsOf(line: string): string[] {
+  try {
+    return commandWords(line);
+  } catch (error) {
+    // A regular expression runs out of stack in a quoted text of several megabytes.
+    throw error instanceof RangeError ? new SyntaxError(LONG_WORD) : error;
+  }
 }
 
 function linesOf(saved: Uint8Array): string[] {

@@ -8,22 +8,20 @@
  * 4. Retry the jobs that have ended. Commit the command of each that was requeued, and discard the others.
  */
 
-import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { commitEdit, discardEdit, stageEdit } from '@reelhost/daemon/commands/command-edit';
 import { readOrderedCommand } from '@reelhost/daemon/commands/command-order';
-import { LifeLock, LockedError } from '@reelhost/daemon/fs/life-lock';
 import type { JobView } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connect/connection.js';
-import { entryOf, inBatches, type JobEntry } from '../client/jobs/history.js';
-import { loadSqlite } from '../client/state-dir/lock-database.js';
+import { entryOf, inBatches } from '../client/jobs/history.js';
 import { readSkippedSteps, skippedStepsText } from '../client/steps/step-replays.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { lastOutputRun } from '../logs/job-output.js';
 import { type JobViews, readViews } from './dependency-order.js';
 import type { Change, ListedCommand } from './edit-file.js';
 import { retryAll } from './retry.js';
+import { lockEdits, settleStaged } from './staged-edits.js';
 
 /** A job as it was when the editor opened. */
 export interface OpenedJob extends ListedCommand {
@@ -52,10 +50,13 @@ export function hasEnded({ completed_at: completedAt }: JobView): boolean {
 export async function applyEdits(client: BrokerClient, edits: readonly Edit[]): Promise<EditOutcome[]> {
   const stateDir = requireStateDir(client);
   const lock = await lockEdits(stateDir);
+  if (lock === undefined)
+    throw new CommandError(ExitCode.tryAgain, 'another "reelhost edit" is storing its changes; try again');
   // Ignore the first Ctrl-C, which would leave commands staged.
   const ignore = (): void => undefined;
   process.once('SIGINT', ignore);
   try {
+    await settleStaged(client);
     const { skipped, ended } = await changeWaiting(client, edits);
     const entries = ended.map((view) => entryOf([view]));
     const steps = new Map(
@@ -82,16 +83,6 @@ export async function applyEdits(client: BrokerClient, edits: readonly Edit[]): 
   }
 }
 
-/** Keeps two commands from staging at once, because one could then commit the command that the other must discard. */
-async function lockEdits(stateDir: string): Promise<LifeLock> {
-  try {
-    return LifeLock.take(join(stateDir, 'edit.lock'), await loadSqlite());
-  } catch (error) {
-    if (!(error instanceof LockedError)) throw error;
-    throw new CommandError(ExitCode.tryAgain, 'another "reelhost edit" is storing its changes; try again');
-  }
-}
-
 /** Steps 1 to 3. Only the jobs in `ended` can still have a staged command afterwards. */
 async function changeWaiting(
   client: BrokerClient,
@@ -112,7 +103,7 @@ async function changeWaiting(
         stageEdit(stateDir, job.id, { ...stored, argv, edited });
       }
     }
-    views = await readViews(client, staged.map(entryOfOpened));
+    views = await readViews(client, staged);
   } catch (error) {
     for (const { id } of staged) discardEdit(stateDir, id);
     throw error;
@@ -132,10 +123,6 @@ async function changeWaiting(
   return { skipped, ended };
 }
 
-function entryOfOpened({ view }: OpenedJob): JobEntry {
-  return entryOf([view]);
-}
-
 function whySkipped(before: JobView, now: JobView): string | undefined {
   if (now.state === 'executing' || now.attempt !== before.attempt) return 'it has started meanwhile';
   if (!hasEnded(now) || now.completed_at === before.completed_at) return undefined;
@@ -148,10 +135,7 @@ function whySkipped(before: JobView, now: JobView): string | undefined {
  */
 async function settleRetried(client: BrokerClient, ended: readonly JobView[]): Promise<void> {
   const stateDir = requireStateDir(client);
-  const views = await readViews(
-    client,
-    ended.map((view) => entryOf([view])),
-  );
+  const views = await readViews(client, ended);
   for (const { id, completed_at: completedAt } of ended) {
     const now = views.get(id);
     if (now === undefined || now.completed_at === completedAt) discardEdit(stateDir, id);

@@ -1,7 +1,5 @@
 /** `reelhost edit` on a real host. The editors are shell scripts, which also act while the file is open. */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { stageEdit } from '@reelhost/daemon/commands/command-edit';
-import { readOrderedCommand } from '@reelhost/daemon/commands/command-order';
 import { until } from '@reelhost/fixtures/harness';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { User } from '../../tests/user.js';
@@ -55,7 +53,7 @@ describe('reelhost edit', { timeout: 300_000 }, () => {
     expect(await edit(replace('cta', 'cat'), '--failed')).toEqual({
       code: 0,
       out: `${short(id)} is changed and queued again, with 1 job after it\n${short(next)} is changed and queued again\n`,
-      err: '',
+      err: 'left out: 1 job of a task or of "run", which cannot be edited\n',
     });
     expect(printed).toBe(`sh -c $'cta\\necho " $KEY"; test "$0" = cat' cta`);
     expect(read('opened').replace(/^#.*\n/gm, '')).toBe(
@@ -148,15 +146,6 @@ describe('reelhost edit', { timeout: 300_000 }, () => {
     expect(existsSync(`${stateDir()}/commands/${id}.edit`)).toBe(false);
   });
 
-  it('shows the command that ran, before and after a retry, if it was killed with a command staged', async () => {
-    const id = await failed('--', 'false');
-    stageEdit(stateDir(), id, { ...readOrderedCommand(stateDir(), id), argv: ['echo', 'staged'] });
-    await user.ok('stop', '--wait');
-    expect(await commandOf(id)).toBe('false');
-    await user.ok('retry', id);
-    expect([await outputOf(id), await commandOf(id)]).toEqual(['staged\n', 'echo staged']);
-  });
-
   it('says which attempts and output are from before an edit, but not of a new job of rerun', async () => {
     const id = await failed('--', 'sh', '-c', 'echo old; exit 3');
     await user.ok('pause');
@@ -178,16 +167,16 @@ describe('reelhost edit', { timeout: 300_000 }, () => {
     expect(await user.ok('jobs', again)).not.toContain('edited');
   });
 
-  it('says that a changed job keeps its name, and mentions no attempt of a job that has not run', async () => {
+  it('says how a changed job is listed, and mentions no attempt of a job that has not run', async () => {
     user.write('rates', 'low\nhigh\n');
     const later = ['--delay', '100h', '--batch', 'rates'];
     const named = (await submit(...later, '--name', 'lr={}', '--', 'echo', '{}')).split('\n');
     const unnamed = (await submit(...later, '--', 'echo', '{}')).split('\n');
     expect(await edit(replace('low', 'mid'), ...named, ...unnamed)).toMatchObject({
       code: 0,
-      err: `note: ${short(named[0])} keeps its name lr=low\n`,
+      err: `note: ${short(named[0])} is now listed as 'lr=low (edited)'\n`,
     });
-    expect(await user.ok('jobs', named[0])).not.toContain('edited');
+    expect(await user.ok('jobs', named[0])).not.toMatch(/^edited/m);
   });
 
   it('lists each job with the command that it ran, when the queue starts them during the edit', async () => {

@@ -8,7 +8,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { readOrderedCommand, readOrderedEnvironment } from '@reelhost/daemon/commands/command-order';
+import { isCommandTask, readOrderedCommand, readOrderedEnvironment } from '@reelhost/daemon/commands/command-order';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import { programProblem } from '@reelhost/daemon/platform/programs';
@@ -19,7 +19,8 @@ import { requireStateDir } from '../client/connect/connection.js';
 import { entryOf, type JobEntry, type JobState } from '../client/jobs/history.js';
 import { actionFilter, type FilterFlags, selectJobs } from '../client/jobs/job-filter.js';
 import { findJobs, shortId } from '../client/jobs/job-ids.js';
-import { queuedCommand } from '../client/jobs/queued-command.js';
+import { requireQueues } from '../client/jobs/known-queues.js';
+import { editedName, queuedCommand } from '../client/jobs/queued-command.js';
 import { stepRefusal } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
@@ -41,14 +42,19 @@ export interface EditOptions extends PathOptions, FilterFlags {}
 export async function edit(ids: readonly string[], options: EditOptions): Promise<number> {
   const filter = actionFilter(ids, options, EDITABLE);
   const states = filter?.states ?? EDITABLE;
-  const { stateDir, jobs, refused } = await withBroker(options, async (client, { runs }) => {
+  const { stateDir, jobs, refused, others } = await withBroker(options, async (client, host) => {
     const stateDir = requireStateDir(client);
     if (!ownsHost(stateDir))
       throw new CommandError(ExitCode.usage, `only the host's owner can edit commands; ${stateDir} is not yours`);
-    const found = filter ? (await selectJobs(client, { ...filter, states }, runs)).jobs : await findJobs(client, ids);
-    return { stateDir, ...(await openJobs(client, found)) };
+    await requireQueues(client, host, filter?.queues);
+    const found = filter
+      ? (await selectJobs(client, { ...filter, states }, host.runs)).jobs
+      : await findJobs(client, ids);
+    const others = found.filter(({ task }) => !isCommandTask(task)).length;
+    return { stateDir, others, ...(await openJobs(client, found, states)) };
   });
   if (filter === undefined && refused.length > 0) throw new CommandError(ExitCode.usage, refused.join('\n'));
+  if (others > 0) printNotice(`left out: ${count(others, 'job')} of a task or of "run", which cannot be edited`);
   if (jobs.length === 0) {
     printNotice(`no ${states.join(' or ')} command to edit`);
     return ExitCode.done;
@@ -73,27 +79,32 @@ export async function edit(ids: readonly string[], options: EditOptions): Promis
   return ExitCode.done;
 }
 
-/** Reads the commands of the jobs, oldest first, and says why the other jobs cannot be edited. */
+/**
+ * Reads the commands of the jobs, oldest first, and says why the other jobs cannot be edited. It leaves out a job that
+ * has left `states` since it was found, or `edit --waiting` would retry a job that has just failed.
+ */
 async function openJobs(
   client: BrokerClient,
   found: readonly JobEntry[],
+  states: readonly JobState[],
 ): Promise<{ jobs: OpenedJob[]; refused: string[] }> {
   const views = await readViews(client, found);
   const jobs: OpenedJob[] = [];
   const refused: string[] = [];
   for (const job of inDependencyOrder(found.toReversed(), views)) {
     const view = views.get(job.id);
-    const command = queuedCommand(requireStateDir(client), job.task, job.id);
-    const why = view && command ? stateRefusal(entryOf([view])) : 'it is not a job of "submit -- COMMAND"';
+    const now = view && entryOf([view]);
+    const command = queuedCommand(requireStateDir(client), job.task, job.id, now?.state === 'waiting');
+    const why = now && command ? stateRefusal(now, states) : 'it is not a job of "submit -- COMMAND"';
     if (view && command && why === undefined) jobs.push({ id: job.id, argv: command.argv, view });
     else refused.push(`${shortId(job)} cannot be edited: ${stepRefusal(job, 'edit') ?? why}`);
   }
   return { jobs, refused };
 }
 
-function stateRefusal(job: JobEntry): string | undefined {
+function stateRefusal(job: JobEntry, states: readonly JobState[]): string | undefined {
   if (job.state === 'running') return `it is running; end it first: reelhost cancel ${shortId(job)}`;
-  return job.state === 'done' ? 'it is done' : stepRefusal(job, 'edit');
+  return states.includes(job.state) ? stepRefusal(job, 'edit') : `it is ${job.state}`;
 }
 
 /** Runs the editor through a shell, as git does, because the variable may hold arguments. @throws CommandError */
@@ -145,7 +156,7 @@ function report(outcomes: readonly EditOutcome[]): string[] {
     const more = revived?.length ? `, with ${count(revived.length, 'job')} after it` : '';
     if (refusal === undefined) print(`${job} is changed${revived ? ` and queued again${more}` : ''}`);
     else refused.push(`${job} ${isChanged ? 'is changed, but cannot be retried' : 'is skipped'}: ${refusal}`);
-    if (isChanged && name !== undefined) printNotice(`note: ${job} keeps its name ${shellWord(name)}`);
+    if (isChanged && name !== undefined) printNotice(`note: ${job} is now listed as ${shellWord(editedName(name))}`);
     if (stepsNote !== undefined) printNotice(`note: ${job} ${stepsNote}`);
   }
   return refused;

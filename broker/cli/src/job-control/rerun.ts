@@ -201,8 +201,9 @@ function repeatCommand(stateDir: string, id: string, flags: RerunFlags): Repetit
   const command = readOrderedCommand(stateDir, id);
   if (command === null) throw usage('its command line is no longer kept');
   if (!existsSync(command.cwd)) throw usage(`its folder ${command.cwd} is gone`);
-  const unedited = { ...command, edited: undefined };
-  return { terms: { args: {}, retries: command.retries }, ...orderOf(stateDir, id, unedited, flags) };
+  // The new job has had no attempt, but it takes over a name that may describe the earlier command.
+  const renewed = { ...command, edited: command.edited && { attempt: 0, run: undefined } };
+  return { terms: { args: {}, retries: command.retries }, ...orderOf(stateDir, id, renewed, flags) };
 }
 
 function orderOf(stateDir: string, id: string, command: OrderedCommand, flags: RerunFlags): Omit<Rerun, 'request'> {

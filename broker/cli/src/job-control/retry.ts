@@ -18,6 +18,7 @@ import {
 } from '../client/jobs/history.js';
 import { actionFilter, type FilterFlags, isLocal, printForeignCount, selectJobs } from '../client/jobs/job-filter.js';
 import { findJobs, shortId } from '../client/jobs/job-ids.js';
+import { requireQueues } from '../client/jobs/known-queues.js';
 import { readSkippedSteps, skippedStepsText } from '../client/steps/step-replays.js';
 import { stepRefusal } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
@@ -32,6 +33,7 @@ import { endOf } from '../wait/job-end.js';
 import { OutcomeSpool } from '../wait/outcome-spool.js';
 import { inDependencyOrder, readViews } from './dependency-order.js';
 import { renewValues } from './retry-orders.js';
+import { settleAbandoned } from './staged-edits.js';
 
 const RETRIABLE: readonly JobState[] = ['failed', 'cancelled'];
 /** At most this many refusals are printed when a filter selects the jobs. */
@@ -48,9 +50,10 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
   const { wait = false, json = false } = options;
   const filter = actionFilter(ids, options, RETRIABLE);
   const states = filter?.states ?? RETRIABLE;
-  const { jobs, foreign } = await withBroker({ ...options, submits: true }, async (client, { runs }) => {
+  const { jobs, foreign } = await withBroker({ ...options, submits: true }, async (client, host) => {
     if (filter === undefined) return { jobs: await findJobs(client, ids), foreign: 0 };
-    const found = await selectJobs(client, { ...filter, states }, runs);
+    await requireQueues(client, host, filter.queues);
+    const found = await selectJobs(client, { ...filter, states }, host.runs);
     return { ...found, jobs: found.jobs.toSorted(newestFirst).reverse() };
   });
   printForeignCount(foreign);
@@ -59,6 +62,7 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
     return ExitCode.done;
   }
   return withTaskHost({ ...options, isBatch: jobs.length > 1 }, async (client, releaseHost) => {
+    await settleAbandoned(client);
     await renewValues(client, jobs);
     // Read the finished steps before the retry, because a running job soon adds new ones.
     const skipped = new Map(await inBatches(jobs, async ({ id }) => [id, await readSkippedSteps(client, id)] as const));

@@ -86,7 +86,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     };
   });
   const { job, ofOps, host, cause, steps, place, warnings, death, formatId } = found;
-  const details = isSingleJob(job) && ofOps[0] ? withCommand(ofOps[0], host.stateDir, job.id) : undefined;
+  const details = isSingleJob(job) && ofOps[0] ? withCommand(ofOps[0], host.stateDir, job) : undefined;
   const { lines, interruptions } = details
     ? await readJobRecord(host.stateDir, job.id)
     : { lines: [], interruptions: 0 };
@@ -188,8 +188,8 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
 }
 
 /** Adds the arguments of `run` or of a queued command, which are in the owner's files and not in the journal. */
-function withCommand(details: JobDetails, stateDir: string, id: string): JobDetails {
-  const queued = queuedCommand(stateDir, details.task, id);
+function withCommand(details: JobDetails, stateDir: string, { id, state }: JobEntry): JobDetails {
+  const queued = queuedCommand(stateDir, details.task, id, state === 'waiting');
   if (queued !== null) {
     const { argv, cwd, outputs, edited } = queued;
     const editedAfterAttempt = edited?.attempt || undefined;

@@ -4,6 +4,7 @@ import type { BrokerClient } from '@reelhost/sdk';
 import { type Broker, inspect } from '../client/connect/connection.js';
 import { defaultName } from '../client/jobs/discreet-name.js';
 import type { JobEntry } from '../client/jobs/history.js';
+import { withCommandTitles } from '../client/jobs/queued-command.js';
 import { untilEnd } from '../client/progress/job-wait.js';
 import { timeOf } from '../core/json-fields.js';
 
@@ -37,7 +38,7 @@ export async function readRunFacts(client: BrokerClient, id: string, before?: Jo
     const { task = '', title } = job;
     const what = (task === LOCAL_RUN_TASK && title) || task;
     facts = {
-      name: job.name ?? defaultName(client, { id, task, what }),
+      name: (job.name && withCommandTitles(client, [job])[0]?.name) ?? defaultName(client, { id, task, what }),
       startedAt: endedAt && timeOf(job.started_at),
       endedAt,
     };

@@ -109,6 +109,13 @@ export function readOrderedCommand(stateDir: string, jobId: string): OrderedComm
   return readOrder<OrderedCommand>(stateDir, jobId, 'command', 'reelhost.command/1');
 }
 
+/** Reads the command of the job's next attempt, which is the staged one if there is any. */
+export function readNextCommand(stateDir: string, jobId: string): OrderedCommand | null {
+  const isStaged = existsSync(orderFile(stateDir, jobId, 'edit'));
+  const staged = isStaged ? readOrder<OrderedCommand>(stateDir, jobId, 'edit', 'reelhost.command/1') : null;
+  return staged ?? readOrderedCommand(stateDir, jobId);
+}
+
 /** Reads an order's file `env`. Returns null if there is none, or if this user may not read it. */
 export function readOrderedEnvironment(stateDir: string, jobId: string): OrderedEnvironment | null {
   return readOrder<OrderedEnvironment>(stateDir, jobId, 'env', 'reelhost.environment/1');

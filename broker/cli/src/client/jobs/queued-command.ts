@@ -1,22 +1,40 @@
 /**
  * Reads the command of a `submit -- COMMAND` job. The command is in a private file, so only the host's owner sees it.
  */
-import { isCommandTask, type OrderedCommand, readOrderedCommand } from '@reelhost/daemon/commands/command-order';
+import {
+  isCommandTask,
+  type OrderedCommand,
+  readNextCommand,
+  readOrderedCommand,
+} from '@reelhost/daemon/commands/command-order';
 import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { commandLine, type JobView } from '@reelhost/protocol/internal';
 import type { Broker } from '../connect/connection.js';
 
-/** Returns the job's command, or null if the job is not a queued command. */
-export function queuedCommand(stateDir: string, task: string, jobId: string): OrderedCommand | null {
-  return isCommandTask(task) ? readOrderedCommand(stateDir, jobId) : null;
+/**
+ * Returns the job's command, or null if the job is not a queued command. For a waiting job that is the command which it
+ * will run, and for any other the one that ran.
+ */
+export function queuedCommand(stateDir: string, task: string, jobId: string, isWaiting = false): OrderedCommand | null {
+  if (!isCommandTask(task)) return null;
+  return isWaiting ? readNextCommand(stateDir, jobId) : readOrderedCommand(stateDir, jobId);
 }
 
-/** The broker's list of jobs, with the command line as the title of each queued command. */
+/** Marks the name of a job whose command was edited, because the name may describe the earlier command. */
+export function editedName(name: string): string {
+  return `${name} (edited)`;
+}
+
+/** The broker's list of jobs, with the command line as the title of each queued command, and edited names marked. */
 export function withCommandTitles(client: Broker, jobs: readonly JobView[]): JobView[] {
   const stateDir = stateDirOf(client.terms);
   return jobs.map((job) => {
-    if (!isCommandTask(job.task)) return job;
-    const command = stateDir === undefined ? null : readOrderedCommand(stateDir, job.id);
-    return { ...job, title: command === null ? job.task : commandLine(command.argv) };
+    const { id, task, name } = job;
+    if (!isCommandTask(task)) return job;
+    const isWaiting = job.completed_at === null && job.state !== 'executing';
+    const command = stateDir === undefined ? null : queuedCommand(stateDir, task, id, isWaiting);
+    if (command === null) return { ...job, title: task };
+    const isMarked = name !== undefined && command.edited !== undefined;
+    return { ...job, title: commandLine(command.argv), ...(isMarked && { name: editedName(name) }) };
   });
 }
