@@ -9,10 +9,7 @@ import { LOCAL_RUN_TASK } from '@reelhost/protocol/internal';
 import type { StoredState } from '../core/index.js';
 import type { Journal } from '../journal/journal.js';
 
-/**
- * How long a file without a job is left alone, because its job may be about to be enqueued. A claim file cannot show
- * that, since a watch of the previous release writes none.
- */
+/** How long a file without a job is left alone, because its job may be about to be enqueued. */
 const SUBMITTED_WITHIN_MS = 3_600_000;
 
 export function removeToken(stateDir: string, jobId: string): void {

@@ -37,8 +37,8 @@ export interface GatewayJob extends Readonly<Record<string, unknown>> {
   readonly error: Problem | null;
   /** Why the job is still queued. Null if it is not. */
   readonly waiting: { readonly message: string } | null;
-  /** Whether it has failed or was cancelled, and its work has gone on in a newer job. Absent at a gateway of 0.15.0. */
-  readonly hasLaterAttempt?: boolean;
+  /** Whether it has failed or was cancelled, and its work has gone on in a newer job. */
+  readonly hasLaterAttempt: boolean;
 }
 
 export interface DetailedJob extends GatewayJob {
@@ -98,7 +98,7 @@ function stateOf({ state, cancel, finishedAt, error }: GatewayJob): string {
 
 function reasonOf(job: GatewayJob): string {
   // The note comes first, because a list cuts long reasons.
-  return [job.hasLaterAttempt === true && 'gone on elsewhere', causeOf(job)].filter(Boolean).join('; ');
+  return [job.hasLaterAttempt && 'gone on elsewhere', causeOf(job)].filter(Boolean).join('; ');
 }
 
 function causeOf({ error, waiting, cancel }: GatewayJob): string {

@@ -84,7 +84,7 @@ export interface UpStatus {
    * processes that it lists have ended.
    */
   readonly boot?: string | null;
-  /** The version of `up`. The previous release does not write it. `status --json` leaves it out. */
+  /** The version of `up`. Releases before 0.16.0 do not write it. `status --json` leaves it out. */
   readonly version?: string;
   readonly config: string;
   readonly startedAt: number;

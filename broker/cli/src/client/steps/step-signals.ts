@@ -12,7 +12,6 @@ import { endingSince } from '@reelhost/daemon/output/ending-marker';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { type BrokerClient, BrokerError, type JobHandle, type JobOutcome } from '@reelhost/sdk';
 import { enclosingJob } from '../caller/enclosing-job.js';
-import { lacksCurrentRelease } from '../connect/older-host.js';
 
 /**
  * The longest wait for the reply to a cancel once the script is being ended, since the broker may be unavailable. A
@@ -24,29 +23,22 @@ const EXIT_WITHIN_MS = 250;
 const POLL_MS = 50;
 /** The longest wait for the signal that ends the script. It is reached only if the script's executor hangs. */
 const SIGNAL_WITHIN_MS = 30_000;
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 export class StepSignals {
   #jobId = '';
   #isCancelled = false;
   #stopped: Promise<void> | undefined;
   readonly #script = enclosingJob() ?? '';
-  readonly #signals: readonly NodeJS.Signals[];
 
-  constructor(private readonly client: BrokerClient) {
-    this.#signals = this.#isOldHost ? ['SIGINT', 'SIGTERM'] : ['SIGINT', 'SIGTERM', 'SIGHUP'];
-  }
-
-  /** A host of the previous release does not say whether the script is being ended, so the command waits only briefly. */
-  get #isOldHost(): boolean {
-    return lacksCurrentRelease(this.client.terms.brokerVersion ?? '');
-  }
+  constructor(private readonly client: BrokerClient) {}
 
   /**
    * Makes the signals cancel this job. Call it in the same turn of the event loop as `enqueue`. Any earlier, the
    * cancel could be sent before the request; any later, the step could already be running when a signal arrives.
    */
   cover(jobId: string): void {
-    if (this.#jobId === '') for (const signal of this.#signals) process.on(signal, this.#onSignal);
+    if (this.#jobId === '') for (const signal of SIGNALS) process.on(signal, this.#onSignal);
     this.#jobId = jobId;
   }
 
@@ -75,7 +67,7 @@ export class StepSignals {
    * whether the script is being ended, by an executor that will signal this process too.
    */
   async #isCancelledByEnd(): Promise<boolean> {
-    if (!this.#isCancelled || this.#stopped !== undefined || this.#isOldHost) return false;
+    if (!this.#isCancelled || this.#stopped !== undefined) return false;
     const isInTree = Boolean(process.env['REELHOST_JOB_STATE_DIR'] || process.env['REELHOST_OWNER']);
     return (await this.#awaitProgram()) === 'scriptEnds' && isInTree;
   }
@@ -83,7 +75,7 @@ export class StepSignals {
   /** Whether the broker has refused the step because the command executor is about to end the script, or has begun to. */
   async #isRefusedByEnd(error: unknown): Promise<boolean> {
     if (!(error instanceof BrokerError) || error.details.reason !== 'parent') return false;
-    if (this.#isOldHost || !process.env['REELHOST_JOB_STATE_DIR']) return false;
+    if (!process.env['REELHOST_JOB_STATE_DIR']) return false;
     const script = await this.client.status(this.#script).catch(() => undefined);
     return script !== undefined && script.state !== 'completed' && script.state !== 'discarded';
   }
@@ -109,13 +101,13 @@ export class StepSignals {
       // An error ends the wait. Either the step has ended by itself, or the host is gone.
       const reply = await this.client.cancel(this.#jobId, { waitMs: EXIT_WITHIN_MS }).catch(() => undefined);
       if (reply?.parentEnding === true) return 'scriptEnds';
-      if (reply?.stopped !== false || this.#isOldHost) return 'over';
+      if (reply?.stopped !== false) return 'over';
     }
   }
 
   /** Waits until the script's executor has marked that it is ending the script. */
   async #awaitMarker(): Promise<void> {
-    while (!this.#isOldHost && this.#endingSince() === undefined) await wait(POLL_MS);
+    while (this.#endingSince() === undefined) await wait(POLL_MS);
   }
 
   #endingSince(): number | undefined {
@@ -124,6 +116,6 @@ export class StepSignals {
   }
 
   #stopListening(): void {
-    for (const signal of this.#signals) process.off(signal, this.#onSignal);
+    for (const signal of SIGNALS) process.off(signal, this.#onSignal);
   }
 }
