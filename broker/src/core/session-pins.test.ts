@@ -1,5 +1,5 @@
 /** Pinned sources become copies before a job goes to an executor that does not know pins. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { CoreBench } from '../../tests/core-bench.js';
 
 const TASK = 'reelbolt.video.compile.v1';
@@ -23,6 +23,23 @@ it.each([
   const { bench, ffmpeg, enqueue } = pinnedSession(attributes);
   enqueue(op);
   expect([bench.unpins.length, bench.has(ffmpeg, 'execute')]).toEqual([rounds, rounds === 0]);
+});
+
+it("an executor's attributes are parsed once, and again only when it declares others", () => {
+  const { bench, ffmpeg, enqueue } = pinnedSession();
+  const parse = vi.spyOn(JSON, 'parse');
+  const runOp = () => {
+    enqueue('ffmpeg');
+    bench.request(ffmpeg, 'succeeded', { ...bench.execute(ffmpeg), result: null });
+  };
+  for (let ops = 0; ops < 5; ops += 1) runOp();
+  const parsed = parse.mock.calls.filter(([text]) => text === '{"knowsPins":true}');
+  parse.mockRestore();
+  expect([parsed.length, bench.unpins.length]).toEqual([1, 0]);
+
+  bench.request(ffmpeg, 'register_tasks', { tasks: [TASK], declarations: { [TASK]: { sessions: 'host' } } });
+  enqueue('ffmpeg');
+  expect([bench.unpins.length, bench.has(ffmpeg, 'execute')]).toEqual([1, false]);
 });
 
 it("an added op starts after the session's pins have been copied", () => {

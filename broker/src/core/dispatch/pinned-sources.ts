@@ -5,7 +5,7 @@
 
 import { fullDiskCode, leavesSourcesUnchanged } from '@reelhost/protocol/internal';
 import { endsSession, type Job, moveJob, TASK_FAILED } from '../model/job.js';
-import type { Peer } from '../model/peer.js';
+import { attributesOf, type Peer } from '../model/peer.js';
 import type { Session } from '../model/session.js';
 import { type Core, log } from '../state.js';
 import { applyTransition, jobDue } from './settlement.js';
@@ -57,5 +57,5 @@ export function mayPin(session: Session, peer: Peer): boolean {
 }
 
 function knowsPins(peer: Peer, task: string): boolean {
-  return (JSON.parse(peer.tasks.get(task)?.attributes.text ?? '{}') as { knowsPins?: unknown }).knowsPins === true;
+  return attributesOf(peer, task)['knowsPins'] === true;
 }

@@ -19,6 +19,16 @@ export const PLAIN_DECLARATION: TaskDeclaration = {
   idempotent_ops: [],
 };
 
+const parsedAttributes = new WeakMap<RawJson, Readonly<Record<string, unknown>>>();
+
+/** Returns the attributes that an executor has declared for a task. Each declaration is parsed once, not for each job. */
+export function attributesOf(peer: Peer | null, task: string): Readonly<Record<string, unknown>> {
+  const { attributes } = peer?.tasks.get(task) ?? PLAIN_DECLARATION;
+  const parsed = parsedAttributes.get(attributes) ?? JSON.parse(attributes.text);
+  parsedAttributes.set(attributes, parsed);
+  return parsed;
+}
+
 export interface Servers {
   /** The executors that list their ops for the task. A listed op goes only to executors that list it. */
   readonly owners: Set<Peer>;

@@ -2,7 +2,7 @@
 import { opOf } from '../jobs/job-contents.js';
 import type { Job } from '../model/job.js';
 import { type Needs, needsOf } from '../model/needs.js';
-import type { Peer } from '../model/peer.js';
+import { attributesOf, type Peer } from '../model/peer.js';
 import type { Core } from '../state.js';
 
 /**
@@ -13,6 +13,6 @@ export function executorNeeds(core: Core, job: Job, peer: Peer | null): Needs | 
   const needs = peer?.rules.needs ?? null;
   const { task, sessionId } = job.definition;
   if (needs === null || sessionId === null) return needs;
-  const { fileOps } = JSON.parse(peer?.tasks.get(task)?.attributes.text ?? '{}') as { fileOps?: unknown };
+  const { fileOps } = attributesOf(peer, task);
   return Array.isArray(fileOps) && fileOps.includes(opOf(core, job)) ? needsOf({ exclusive: needs.exclusive }) : needs;
 }

@@ -4,7 +4,7 @@ import { keepLeftover, takeHold } from '../jobs/holds.js';
 import type { Execution } from '../model/execution.js';
 import { type ExecutionTerms, endsSession, type Job } from '../model/job.js';
 import { mergeNeeds, type Needs, NO_RULES, Policy } from '../model/needs.js';
-import { allowedSilenceMs, type Peer } from '../model/peer.js';
+import { allowedSilenceMs, attributesOf, type Peer } from '../model/peer.js';
 import { processNeeds } from '../model/resident.js';
 import { type Core, type RequestRef, refuse, reply } from '../state.js';
 import { awaitNewTasks } from './awaited-tasks.js';
@@ -89,10 +89,7 @@ export function termsOf(
   const silenceMs = allowedSilenceMs(peer);
   const excused = isDraining(core, peer);
   if (needs === null) return { name, silenceMs, excused, needs, identity, mark, parent, outlives: false };
-  const attributes = JSON.parse(peer.tasks.get(job.definition.task)?.attributes.text ?? '{}') as Record<
-    string,
-    unknown
-  >;
+  const attributes = attributesOf(peer, job.definition.task);
   return { name, silenceMs, excused, needs, identity, mark, parent, outlives: attributes['outlivesExecutor'] === true };
 }
 
