@@ -9,9 +9,9 @@ import { closeSync, constants, openSync, readdirSync, statfsSync } from 'node:fs
 import type { Duplex } from 'node:stream';
 import { processMark } from '@reelhost/daemon/platform/processes';
 import type { ProcessTree } from '@reelhost/session-ops/process/process-tree';
-import { SANDBOX_FDS } from '@reelhost/session-ops/sandbox/sandbox-link';
+import { onFirstProcess, SANDBOX_FDS } from '@reelhost/session-ops/sandbox/sandbox-link';
 
-const { info: INFO, channel: CHANNEL } = SANDBOX_FDS;
+const { channel: CHANNEL } = SANDBOX_FDS;
 
 /**
  * The command prefix that does the handshake inside the sandbox, and then starts the program. The program's arguments
@@ -23,9 +23,6 @@ export const PRELUDE: readonly string[] = [
   `echo >&${CHANNEL} && read -r REELHOST_START <&${CHANNEL} && exec "$@" ${CHANNEL}>&-`,
   'sh',
 ];
-
-/** The options that make bubblewrap report the pid of the sandbox's first process. */
-export const INFO_WORDS: readonly string[] = ['--info-fd', String(INFO)];
 
 export class SandboxStart {
   /** Whether the sandbox was built, so that all later output is the program's. */
@@ -46,19 +43,18 @@ export class SandboxStart {
    * the start.
    */
   attend(info: Duplex, channel: Duplex, tree: ProcessTree, onBuilt: (pid: number) => boolean): void {
-    let text = '';
+    let pid: number | undefined;
     let isWaiting = false;
     const advance = (): void => {
-      const pid = Number(/"child-pid": (\d+)\D/.exec(text)?.[1]);
-      if (!isWaiting || Number.isNaN(pid) || this.isBuilt) return;
+      if (!isWaiting || pid === undefined || this.isBuilt) return;
       this.isBuilt = true;
       const start = processMark(pid);
       if (start !== null) tree.init = { pid, start };
       for (const path of new Set([...this.measured, ...this.listed])) this.#open(pid, path);
       channel.end(onBuilt(pid) ? '\n' : '');
     };
-    info.on('data', (chunk: Buffer) => {
-      text += chunk.toString('latin1');
+    onFirstProcess(info, (reported) => {
+      pid = reported;
       advance();
     });
     channel.once('data', () => {

@@ -232,7 +232,8 @@ export async function execute(
     onStderr?.(chunk);
   };
   const sinks = { stdio, onStarted, onStderr: keepLog, ...(onStdout && { onStdout }) };
-  const wrapped = sandbox.wrap({ program: inner, argv, sessionDir: op.sessionDir, environment, ...shown });
+  const command = { program: inner, argv, sessionDir: op.sessionDir, environment, ...shown };
+  const wrapped = sandbox.wrap({ ...command, reportsFirstProcess: true });
   const merged = Object.entries({ ...wrapped.environment, ...shown.devices?.variables, ...variables });
   wrapped.environment = Object.fromEntries(merged.filter((entry): entry is [string, string] => entry[1] !== undefined));
   let end: ProgramEnd;

@@ -7,6 +7,7 @@ import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
 import { PRLIMIT } from '@reelhost/session-ops/process/kernel-limits';
 import { type BubblewrapOptions, confined, memoryFolder, systemMounts } from '@reelhost/session-ops/sandbox/bubblewrap';
+import { INFO_WORDS } from '@reelhost/session-ops/sandbox/sandbox-link';
 import { LIBRARY_FOLDERS, librariesOf, SYSTEM_DATA } from '@reelhost/session-ops/sandbox/system-paths';
 import type { ReadableParts, Sandbox, SandboxCommand, ShownDevices, WrappedCommand } from './sandbox.js';
 import { socketFilter } from './seccomp.js';
@@ -36,6 +37,7 @@ export function bubblewrap(bwrap: string, readable: ReadableParts, options: Bubb
     protectsPins: true,
     wrap(command: SandboxCommand): WrappedCommand {
       const { program, argv, sessionDir, pinFolder, files = [], reads = [], devices } = command;
+      const { reportsFirstProcess = false } = command;
       const filter = socketFilter(process.arch, { devices });
       const shown = files.flatMap(({ name, path }) => ['--ro-bind', path, `${SESSION_MOUNT}/${name}`]);
       // Mount the pinned sources beside the session directory, because the session's relative links point there.
@@ -44,12 +46,19 @@ export function bubblewrap(bwrap: string, readable: ReadableParts, options: Bubb
       // Skip the driver's paths in /proc, because the sandbox mounts a /proc of its own that has them too.
       const drivers = devices?.reads.filter((path) => !path.startsWith('/proc/')) ?? [];
       const own = readOnly([...installationOf(program), ...reads, ...drivers]);
-      const words = [...fixed, ...own, ...deviceMounts(devices), ...session];
+      const words = [
+        ...fixed,
+        ...own,
+        ...deviceMounts(devices),
+        ...session,
+        ...(reportsFirstProcess ? INFO_WORDS : []),
+      ];
       return {
         ...confined(bwrap, options, { words, filter }, [program, ...argv]),
         // Let bubblewrap pass the environment on unchanged. That is safe, because none of it is inherited from the
         // executor, and the child needs the marker variable by which its processes are found.
         environment: { ...command.environment, HOME: '/tmp', TMPDIR: '/tmp' },
+        reportsFirstProcess,
       };
     },
     roots: (sessionDir) => [sessionDir, SESSION_MOUNT],

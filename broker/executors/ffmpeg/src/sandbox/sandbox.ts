@@ -26,6 +26,8 @@ export interface SandboxCommand {
   reads?: readonly string[] | undefined;
   /** The GPU's devices, if the argv has an encoder that needs them. */
   devices?: ShownDevices | undefined;
+  /** Asks the sandbox to report its first process, if it has one. The caller must pass its answer to `runChild`. */
+  reportsFirstProcess?: boolean;
 }
 
 /** What a program may use of a graphics processor. */
@@ -64,6 +66,8 @@ export interface WrappedCommand {
   environment: Readonly<Record<string, string>>;
   /** The data to pass on the process's file descriptors 3, 4 and so on, such as bubblewrap's seccomp filter. */
   inputs?: readonly Uint8Array[];
+  /** Whether the sandbox reports its first process. */
+  reportsFirstProcess?: boolean;
 }
 
 /** A sandbox mechanism, such as bubblewrap, that is set up for this host and can wrap commands. */

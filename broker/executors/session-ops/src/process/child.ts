@@ -15,7 +15,7 @@ import { constants } from 'node:os';
 import type { Duplex, Readable, Writable } from 'node:stream';
 import { awakeClock } from '@reelhost/protocol/internal';
 import { onKillOrder } from '@reelhost/sdk/internal';
-import { isTakenDown, SANDBOX_FDS, type SandboxLink } from '../sandbox/sandbox-link.js';
+import { isTakenDown, onFirstProcess, SANDBOX_FDS, type SandboxLink } from '../sandbox/sandbox-link.js';
 import type { Guardian } from './guardian.js';
 import { coversFrom } from './inherited-files.js';
 import { withOomScore } from './kernel-limits.js';
@@ -94,6 +94,11 @@ export interface ChildRequest {
    * there counts as part of the process tree, even a host that the program starts.
    */
   sandbox?: SandboxLink;
+  /**
+   * Set if the program is bubblewrap with `INFO_WORDS`, but without a `sandbox`. The end of the sandbox's first process
+   * then proves that no process is left, which saves a search of all processes.
+   */
+  reportsFirstProcess?: boolean | undefined;
   /**
    * Hides the descriptors that this process has inherited, so that the program does not get them. `sandbox` implies it.
    */
@@ -188,13 +193,21 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
   request.onStarted?.(pid, stop, tree);
   const sockets = sandbox === undefined ? [] : [SANDBOX_FDS.info, SANDBOX_FDS.channel].map((fd) => socketAt(child, fd));
   if (sockets[0] && sockets[1]) sandbox?.attend(sockets[0], sockets[1], tree);
+  // Keep this pid out of `tree`, whose members get signals. Without a handshake, it may be another process's by now.
+  let firstPid: number | undefined;
+  const info = request.reportsFirstProcess === true ? socketAt(child, SANDBOX_FDS.info) : undefined;
+  if (info !== undefined)
+    onFirstProcess(info, (reported) => {
+      firstPid = reported;
+    });
   if (request.signal?.aborted) stop('aborted');
 
   const { code, signal } = await exit;
   // Closing these sockets ends a sandbox that is still waiting for its start.
   for (const socket of sockets) socket.destroy();
-  const isClear =
-    leftovers !== undefined && (tree.init ? await isTakenDown(tree.init) : hasLeftNothing(tree, forksBefore));
+  info?.destroy();
+  const init = firstPid === undefined ? tree.init : { pid: firstPid, start: null };
+  const isClear = init ? await isTakenDown(init) : leftovers !== undefined && hasLeftNothing(tree, forksBefore);
   const overdue =
     leftovers === undefined || isClear ? [] : await awaitLeftovers(treeToKill(), leftovers, () => stopped !== null);
   exited = true;
@@ -264,8 +277,12 @@ function launch(request: ChildRequest, marker: string): ChildProcess {
     stdio[PROGRESS_FD] = 'pipe';
   }
   if (request.sandbox) {
-    while (stdio.length < SANDBOX_FDS.info) stdio.push('ignore');
+    while (stdio.length < SANDBOX_FDS.channel) stdio.push('ignore');
     stdio.push('pipe', 'pipe', ...request.sandbox.files.map((file) => (typeof file === 'number' ? file : 'pipe')));
+  }
+  if (request.reportsFirstProcess === true) {
+    while (stdio.length < SANDBOX_FDS.info) stdio.push('ignore');
+    stdio[SANDBOX_FDS.info] = 'pipe';
   }
   if (request.sandbox || request.hidesInherited === true) stdio.push(...coversFrom(stdio.length));
   const child = spawn(request.program, request.argv, {

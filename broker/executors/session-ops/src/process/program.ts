@@ -46,6 +46,8 @@ export interface ProgramRequest extends Command {
   readonly environment: Readonly<Record<string, string>>;
   /** What the program can read from its descriptors 3, 4 and so on. */
   readonly inputs?: readonly Uint8Array[] | undefined;
+  /** See the option of `runChild`. */
+  readonly reportsFirstProcess?: boolean | undefined;
   readonly timeoutSec?: number | null | undefined;
   /** False for a program that writes nothing to the session: then its disk space is not watched. */
   readonly writes?: boolean;
@@ -105,6 +107,7 @@ export async function runProgram(run: OpRun, request: ProgramRequest): Promise<P
       signal: run.signal,
       stdio: request.stdio,
       hidesInherited: true,
+      reportsFirstProcess: request.reportsFirstProcess,
       ...(request.inputs && { inputs: request.inputs }),
       timeoutMs: (request.timeoutSec ?? MAX_TIMEOUT_SEC) * 1_000,
       ...(request.onStdout && { onStdout: request.onStdout }),
