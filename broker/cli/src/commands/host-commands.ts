@@ -44,9 +44,9 @@ export function declareHostCommands(maker: CommandMaker): void {
     .addOption(
       new Option('--log-level <level>', 'for all components').choices(['trace', 'debug', 'info', 'warn', 'error']),
     )
-    .addOption(new Option('--local', 'the host that `reelhost run` starts').hideHelp())
+    .addOption(new Option('--local [state-dir]', 'the host that `reelhost run` starts').hideHelp())
     .addOption(new Option('--lazy', 'start the ffmpeg executor with its first job').hideHelp())
-    .action(async (options: { config?: string; check?: boolean; logLevel?: string; local?: boolean }) => {
+    .action(async (options: { config?: string; check?: boolean; logLevel?: string; local?: true | string }) => {
       maker.end(await (await import('../up/up.js')).up(options));
     });
 

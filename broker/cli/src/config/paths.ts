@@ -11,6 +11,7 @@ import { type BrokerAddressFile, readHostFile } from '@reelhost/daemon/host/host
 import { processMark } from '@reelhost/daemon/platform/processes';
 import { resolveSocketPath } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { stateDirKey } from './state-dir-key.js';
 import { currentFolder, requireUtf8Arguments } from './utf8-names.js';
 
 /** The absolute paths of one installation. */
@@ -30,14 +31,14 @@ export interface PathOptions {
 }
 
 /**
- * Finds all paths. Precedence: option, REELHOST_STATE_DIR and TAY_SOCKET_PATH, REELHOST_HOME, default.
+ * Finds all paths. Precedence: option, `state_dir`, REELHOST_STATE_DIR and TAY_SOCKET_PATH, REELHOST_HOME, default.
  * @throws CommandError for an impossible socket path: usage when it was an option, else badConfig
  */
 export function hostPaths(options: PathOptions = {}, env: NodeJS.ProcessEnv = process.env): HostPaths {
   return {
     mode: isSystem() ? 'system' : 'user',
     config: configPath(options.config, env),
-    stateDir: stateDirPath(options.stateDir, env),
+    stateDir: stateDirPath(options, env),
     socket: socketPath(options.socket, env),
   };
 }
@@ -74,7 +75,7 @@ export interface RunningHost extends HostPaths {
  */
 export function runningHost(options: PathOptions, env: NodeJS.ProcessEnv = process.env): RunningHost {
   const isNamed = options.socket !== undefined || (env['TAY_SOCKET_PATH'] ?? '') !== '';
-  const noted = notedAddress(stateDirPath(options.stateDir, env));
+  const noted = notedAddress(stateDirPath(options, env));
   const paths = hostPaths(isNamed ? options : { ...options, socket: noted?.socket }, env);
   const wanted = paths.socket;
   const socket = wanted === noted?.socket ? bestSocket(noted) : visibleSocket(wanted, noted);
@@ -160,15 +161,37 @@ export function notedAddress(stateDir: string): BrokerAddressFile | null {
   }
 }
 
-/** The default state directory; absolute. */
+/** The state directory of a host without `state_dir`; absolute. A gateway's folder is always in this one. */
 export function defaultStateDir(env: NodeJS.ProcessEnv = process.env): string {
   return expandHome(
     env['REELHOST_STATE_DIR'] ?? baseFolder(env, 'state', env['XDG_STATE_HOME'], '.local/state', '/var/lib/reelhost'),
   );
 }
 
-function stateDirPath(option: string | undefined, env: NodeJS.ProcessEnv): string {
-  return option === undefined ? defaultStateDir(env) : expandHome(option);
+/** The directory that a configuration's `state_dir` names; absolute. Undefined without a usable key. */
+export function configuredStateDir(config: string): string | undefined {
+  const { value } = stateDirKey(config);
+  return value === undefined ? undefined : expandHome(value, dirname(config));
+}
+
+/** The host's state directory; absolute. See {@link hostPaths}. */
+export function stateDirPath(options: PathOptions, env: NodeJS.ProcessEnv = process.env): string {
+  if (options.stateDir !== undefined) return expandHome(options.stateDir);
+  const usual = defaultStateDir(env);
+  const named = configuredStateDir(configPath(options.config, env)) ?? usual;
+  const ofJob = env['REELHOST_JOB_STATE_DIR'];
+  if (!ofJob || ofJob === named || options.config !== undefined) return named;
+  // This command runs in a job whose host has started with `--config` or `--state-dir`, or before the key was set. It
+  // stays with that host, unless the job has chosen another directory or socket.
+  if (ofJob === usual) return usual;
+  if (env['REELHOST_STATE_DIR'] || options.socket !== undefined) return named;
+  const socket = env['TAY_SOCKET_PATH'] || (notedSocket(named) ?? socketPath(undefined, env));
+  return socket === notedSocket(ofJob) ? ofJob : named;
+}
+
+/** Whether the host's state directory is unknown, because the configuration's `state_dir` cannot be used. */
+export function hasUnusableKey({ stateDir, config }: PathOptions): boolean {
+  return stateDir === undefined && stateDirKey(configPath(config)).isUnusable === true;
 }
 
 function isSystem(): boolean {

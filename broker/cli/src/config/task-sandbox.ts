@@ -7,7 +7,7 @@ import { homedir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { lastingSocketFolder, scratchFolder } from '@reelhost/daemon/fs/temporary-folder';
 import { grantProblem, type HostPlaces, isWithin, type TaskSandbox } from '@reelhost/daemon/tasks/task-sandbox';
-import { expandHome } from './paths.js';
+import { defaultStateDir, expandHome } from './paths.js';
 import type { TaskConfig } from './work-tables.js';
 
 /** This folder must be hidden explicitly, because every sandbox shows `/etc`. */
@@ -43,6 +43,8 @@ export function sandboxOf(block: TaskConfig, host: SandboxHost): TaskSandbox | u
     host.loginSocket && dirname(host.loginSocket),
     lastingSocketFolder(),
     scratchFolder(),
+    // Beside a `state_dir`, the default directory still holds a gateway's tokens and the variables of earlier commands.
+    host.stateDir === defaultStateDir() ? undefined : defaultStateDir(),
     ...(host.keyFiles ?? keyFilesOf(host)),
   ];
   return {

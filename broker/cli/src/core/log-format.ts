@@ -25,6 +25,7 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
   'up.unsafe_script': ({ reason }) => String(reason),
   'up.insecure_dev': ({ reason }) => String(reason),
   'up.ends_early': ({ reason }) => String(reason),
+  'up.stranded_work': ({ reason }) => String(reason),
   'up.task_not_offered': ({ reason }) => String(reason),
   'up.restart_requested': ({ parts }) => `restarting ${list(parts)} on request`,
   'up.reloaded': (event) => {

@@ -10,6 +10,7 @@ import { logoutEnd } from '../client/caller/caller-unit.js';
 import { serviceStart } from '../client/caller/own-service.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';
 import { versionWarnings } from '../client/health/host-version.js';
+import { strandedWork } from '../client/health/stranded-work.js';
 import { confirmFfmpegFault, readFfmpegFaults } from '../client/host/ffmpeg-fault.js';
 import { OWNER_ONLY } from '../client/state-dir/member-view.js';
 import { checkConfig, readConfig, type UpConfig } from '../config/config.js';
@@ -43,7 +44,8 @@ export async function doctor(
 ): Promise<number> {
   const paths = hostPaths(options);
   const [configResult, config] = await checkConfiguration(options, paths.config);
-  const actual = config === undefined ? paths : { ...paths, stateDir: config.stateDir, socket: config.socket };
+  const actual = config === undefined ? paths : { ...paths, socket: config.socket };
+  const stranded = await strandedWork(actual);
   await retryFfmpeg(runningHost({ ...options, stateDir: actual.stateDir }));
   const host = await readHostStatus({ ...options, stateDir: actual.stateDir });
   const bencher = await checkBencher(config ?? checkConfig('', paths), host);
@@ -68,6 +70,7 @@ export async function doctor(
         ? skip('socket', `only the host's owner can check ${actual.socket}`)
         : result,
     ),
+    ...(stranded === undefined ? [] : [warn('stranded', stranded.message, stranded.fix)]),
     ...(await checkSharedSocket(actual.socket, config?.broker.args)),
     ...sourceCacheWarnings(host.sourceCache).map(({ message, fix }) => warn('cache', message, fix)),
     ...(otherWork && ffmpeg === undefined

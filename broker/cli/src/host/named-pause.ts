@@ -21,9 +21,8 @@ import { count } from '../terminal/amounts.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { plain, print, printJson } from '../terminal/terminal.js';
 import type { PauseOptions } from './pause.js';
-import { checkNote, findHost, refuseMember } from './pause-control.js';
+import { checkNote, findHost } from './pause-control.js';
 import { pausesNamed, targetNamed } from './pause-names.js';
-import { locatePausedHost, type PausedHost } from './pause-places.js';
 import { askWhatRuns } from './work-left.js';
 
 const POLL_MS = 250;
@@ -63,15 +62,14 @@ export async function pauseNamed(name: string | undefined, options: PauseOptions
   const target = queueOf(options) ?? (await targetNamed(name ?? '', host));
   if (target.kind === 'executor') await refuseNameless(host, target);
   takeStateFolder(host.stateDir);
-  for (const dir of host.stateDirs)
-    writeNamedPause(dir, target, (earlier) => {
-      // With `--wait`, keep the earlier terms, so that waiting does not make a timed pause endless.
-      const { note, until, untilUptimeSec } = options.wait === true ? earlier : ({} as typeof earlier);
-      return {
-        note: options.note === undefined ? note : redactLine(options.note),
-        ...(options.for === undefined ? { until, untilUptimeSec } : pauseEndIn(options.for)),
-      };
-    });
+  writeNamedPause(host.stateDir, target, (earlier) => {
+    // With `--wait`, keep the earlier terms, so that waiting does not make a timed pause endless.
+    const { note, until, untilUptimeSec } = options.wait === true ? earlier : ({} as typeof earlier);
+    return {
+      note: options.note === undefined ? note : redactLine(options.note),
+      ...(options.for === undefined ? { until, untilUptimeSec } : pauseEndIn(options.for)),
+    };
+  });
   await rereadGate(host.socket);
   // A very short pause may be over already.
   const pause = findPause(host, target) ?? { ...target, note: null, until: new Date().toISOString() };
@@ -95,7 +93,7 @@ export async function resumeNamed(
   const queue = queueOf(options);
   const ended = queue ? before.filter((each) => labelOf(each) === labelOf(queue)) : pausesNamed(name ?? '', before);
   const { kind, name: exact } = ended[0] ?? queue ?? (await targetNamed(name ?? '', host));
-  for (const dir of host.stateDirs) for (const pause of [{ kind, name: exact }, ...ended]) endNamedPause(dir, pause);
+  for (const pause of [{ kind, name: exact }, ...ended]) endNamedPause(host.stateDir, pause);
   await rereadGate(host.socket);
   const pauses = readNamedPauses(host.stateDir);
   if (options.json === true) return answer({ kind, name: exact, paused: false, until: null, pauses });
@@ -114,12 +112,10 @@ function queueOf({ queue }: QueueFlag): PauseTarget | undefined {
  * Finds the host, which need not have run yet, so that a queue can be paused before its first job.
  * @throws CommandError for a running host that is too old
  */
-async function currentHost(name: string | undefined, options: PathOptions & QueueFlag): Promise<PausedHost> {
+async function currentHost(name: string | undefined, options: PathOptions & QueueFlag): Promise<RunningHost> {
   if (name !== undefined && options.queue !== undefined)
     throw new CommandError(ExitCode.usage, 'give either a name or --queue');
-  const located = await locatePausedHost(options);
-  const host = located.hint === null ? located : await findHost(options);
-  refuseMember(host);
+  const host = await findHost(options, true);
   await refuseOldHost(host.socket);
   return host;
 }

@@ -7,13 +7,21 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { takeStateFolder } from '@reelhost/daemon/fs/private-folder';
 import { MAX_NOTE_CHARS } from '@reelhost/daemon/host/host-files';
 import { readGate } from '@reelhost/daemon/pauses/work-gate';
+import { isUpRunning } from '../client/connect/next-broker.js';
 import { refuseOldHost, rereadGate } from '../client/health/broker-status.js';
+import { locateNamedHost } from '../client/host/locate-host.js';
 import { readLiveBridges } from '../client/state-dir/bridge-status.js';
 import { isOtherUsersHost, isOtherUsersSharedSocket } from '../client/state-dir/member-view.js';
 import { type PauseChange, writePause } from '../client/state-dir/work-gate.js';
-import type { PathOptions, RunningHost } from '../config/paths.js';
+import {
+  configuredStateDir,
+  hasUnusableKey,
+  type PathOptions,
+  type RunningHost,
+  runningHost,
+} from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { locatePausedHost, type PausedHost } from './pause-places.js';
+import { printNotice } from '../terminal/terminal.js';
 
 const HEARD_WITHIN_MS = 5_000;
 const POLL_MS = 100;
@@ -22,19 +30,26 @@ const POLL_MS = 100;
 export type Heard = 'yes' | 'not-running' | 'silent';
 
 /**
- * Finds the host to pause or resume. Its state directory must exist, unless the user has named it.
+ * Finds the host to pause or resume. Its state directory must exist, unless a flag or the configuration names it.
+ * @param mayBeNew accepts a default directory that does not exist yet
  * @throws CommandError
  */
-export async function findHost(given: PathOptions): Promise<PausedHost> {
-  const host = await locatePausedHost(given);
+export async function findHost(given: PathOptions, mayBeNew = false): Promise<RunningHost> {
+  const options = await locateNamedHost(given);
+  const host = runningHost(options);
   refuseMember(host);
-  if (host.isNamed || existsSync(host.stateDir)) return host;
+  if (hasUnusableKey(options) && !isUpRunning(host.stateDir)) {
+    const warning = `the state_dir of ${host.config} cannot be used, so this applies only to ${host.stateDir}`;
+    printNotice(`warning: ${warning}; see: reelhost up --check`);
+  }
+  const isNamed = options.stateDir !== undefined || configuredStateDir(host.config) === host.stateDir;
+  if (isNamed || (mayBeNew && host.hint === null) || existsSync(host.stateDir)) return host;
   const advice = host.hint ?? 'name the state directory of yours with --state-dir';
   throw new CommandError(ExitCode.notRunning, `no host has run here yet (${host.stateDir} does not exist): ${advice}`);
 }
 
 /** @throws CommandError unhealthy for a member of a shared socket, who must not be told to take the state directory */
-export function refuseMember({ stateDir, publicSocket }: RunningHost): void {
+function refuseMember({ stateDir, publicSocket }: RunningHost): void {
   if (!isOtherUsersSharedSocket(publicSocket)) return;
   const isOthers =
     isOtherUsersHost(stateDir) || (existsSync(stateDir) && statSync(stateDir).uid !== process.geteuid?.());
@@ -55,13 +70,10 @@ export function checkNote(note = ''): void {
  * Stores the pause, or ends it if `change` is null. Then notifies the broker, and waits for the bridges.
  * @throws HostTooOld
  */
-export async function requestPause(
-  { stateDir, stateDirs, socket }: PausedHost,
-  change: PauseChange | null,
-): Promise<Heard> {
+export async function requestPause({ stateDir, socket }: RunningHost, change: PauseChange | null): Promise<Heard> {
   await refuseOldHost(socket);
   takeStateFolder(stateDir);
-  for (const dir of stateDirs) writePause(dir, change);
+  writePause(stateDir, change);
   await rereadGate(socket);
   return bridgeHeard(stateDir, change !== null);
 }

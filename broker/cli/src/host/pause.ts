@@ -23,7 +23,6 @@ import {
   readRemoteWork,
   withClosedSessions,
 } from './pause-now.js';
-import type { PausedHost } from './pause-places.js';
 import { awaitUnload } from './unload-wait.js';
 import { toStartLines, untilNothingRuns, workLeft } from './work-left.js';
 
@@ -76,7 +75,7 @@ export async function pause(options: PauseOptions): Promise<number> {
   return options.now === true ? pauseNow(host, options) : pauseNewWork(host, options);
 }
 
-async function pauseNewWork(host: PausedHost, options: PauseOptions): Promise<number> {
+async function pauseNewWork(host: RunningHost, options: PauseOptions): Promise<number> {
   const waits = options.wait === true;
   const earlier = readGate(host.stateDir);
   const heard = await requestPause(host, changeOf(options));
@@ -106,7 +105,7 @@ async function pauseNewWork(host: PausedHost, options: PauseOptions): Promise<nu
   return code;
 }
 
-async function pauseNow(host: PausedHost, options: PauseOptions): Promise<number> {
+async function pauseNow(host: RunningHost, options: PauseOptions): Promise<number> {
   const waits = options.wait === true;
   const since = Date.now();
   const remote = await readRemoteWork(host);

@@ -86,7 +86,9 @@ test('a mistake in another key changes nothing about a pause', async ({ owner })
   await owner.ok('pause');
   expect(readGate(own).code).toBe('owner');
   await owner.ok('resume');
-  expect([readGate(usual).code, readGate(own).code]).not.toContain('owner');
+  expect(readGate(own).code).not.toBe('owner');
+  // The default directory is no longer this host's, so its pause stays.
+  expect(readGate(usual).code).toBe('owner');
 });
 
 test('resume --socket leaves the pause of a stopped host that has another socket', async ({ owner }) => {

@@ -3,6 +3,7 @@
  * if typed, cannot write to the screen, and finishes even if `top` quits first.
  */
 import { spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { COMMAND_FILE } from '../command-file.js';
 import type { PathOptions } from '../config/paths.js';
 import type { Message } from './panel.js';
@@ -12,8 +13,9 @@ const MAX_OUTPUT_CHARS = 65_536;
 /** Resolves with what the command printed. Never rejects. */
 export function runCommand(name: string, args: readonly string[], { socket, stateDir }: PathOptions): Promise<Message> {
   const pathFlags = socket ? [`--socket=${socket}`] : [];
+  if (stateDir && existsSync(stateDir)) pathFlags.push(`--state-dir=${stateDir}`);
   const child = spawn(process.execPath, [COMMAND_FILE, '--no-color', name, ...pathFlags, ...args], {
-    // Pass the state directory as a variable, because with `--state-dir`, `pause` would create it if it is missing. It
+    // A missing state directory goes only into the variable, because with `--state-dir`, `pause` would create it. It
     // may be missing here if the host runs in a container.
     env: stateDir ? { ...process.env, REELHOST_STATE_DIR: stateDir } : process.env,
     stdio: ['ignore', 'pipe', 'pipe'],

@@ -9,13 +9,14 @@ import { programProblem } from '@reelhost/daemon/platform/programs';
 import { earlyEndWarning } from '../client/caller/caller-unit.js';
 import { readBrokerStatus } from '../client/health/broker-status.js';
 import { printSetupWarnings } from '../client/health/setup-warnings.js';
+import { strandedWork } from '../client/health/stranded-work.js';
 import { withheldOffersOf, withheldOfferWarning } from '../client/health/withheld-offers.js';
 import { readConfig, type UpConfig } from '../config/config.js';
 import { insecureDevWarnings } from '../config/insecure-dev.js';
 import { defaultConfig, readLocalConfig } from '../config/local-config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { watchParentPipe } from '../config/parent-pipe.js';
-import { hostPaths, resumesWithoutConfig } from '../config/paths.js';
+import { defaultStateDir, hostPaths, resumesWithoutConfig } from '../config/paths.js';
 import { shellScriptWarnings } from '../config/shell-scripts.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, printNotice } from '../terminal/terminal.js';
@@ -36,19 +37,26 @@ export interface UpOptions {
   readonly lazy?: boolean | undefined;
 }
 
-/** Runs until stopped. @returns the exit code */
-export async function up(options: UpOptions & { config?: string; local?: boolean }): Promise<number> {
+/**
+ * Runs until stopped.
+ * @param options.local marks a host on demand, and may name its state directory
+ * @returns the exit code
+ */
+export async function up(options: UpOptions & { config?: string; local?: true | string }): Promise<number> {
   refuseWindows();
-  if (options.local === true) dropInheritance();
-  const paths = hostPaths({ config: options.config });
-  let isBare = options.local !== true && options.check !== true && resumesWithoutConfig(options);
+  const { config, local } = options;
+  if (local !== undefined) dropInheritance();
+  // `readConfig` applies `state_dir` to the default each time, so that a reload notices when the key has been removed.
+  const stateDir = local === undefined ? defaultStateDir() : local === true ? undefined : local;
+  const paths = hostPaths({ config, stateDir });
+  let isBare = local === undefined && options.check !== true && resumesWithoutConfig(options);
   if (isBare) printNotice(`${paths.config} does not exist, so this host runs only ffmpeg and queued commands`);
   const read = async (): Promise<UpConfig> => {
     // Stop using the default configuration as soon as the file exists. If the file goes missing later, a reload then
     // fails, instead of returning to the defaults and stopping the configured components.
     isBare &&= resumesWithoutConfig(options);
     if (isBare) return defaultConfig(paths);
-    return options.local === true ? readLocalConfig(paths) : readConfig(paths);
+    return local === undefined ? readConfig(paths) : readLocalConfig(paths);
   };
   return upWith(await read(), options, read);
 }
@@ -97,6 +105,9 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     if (config.file !== LOCAL_HOST) {
       void earlyEndWarning('host', config.stateDir).then((reason) => {
         if (reason !== undefined) output.log('warn', 'up.ends_early', { reason });
+      });
+      void strandedWork({ ...config, config: config.file }).then((found) => {
+        if (found !== undefined) output.log('warn', 'up.stranded_work', { reason: `${found.message}; ${found.fix}` });
       });
     }
     // Plan again instead of using `plan`. While `takeOver` waited for the previous `up` to end, the owner may have

@@ -3,7 +3,7 @@
  * unit.
  */
 import { readFileSync } from 'node:fs';
-import { defaultStateDir, hostPaths, type PathOptions } from '../../config/paths.js';
+import { hostPaths, type PathOptions, stateDirPath } from '../../config/paths.js';
 import { unitFile } from './systemd.js';
 
 /** The command line that starts this host's service. Undefined without a unit, or if the unit is another host's. */
@@ -12,11 +12,9 @@ export function serviceStart(options: PathOptions): string | undefined {
     const { mode, config, stateDir } = hostPaths(options);
     const { command, reload, env } = readSystemdUnit(readFileSync(unitFile(mode), 'utf8'));
     const isItsState = wordAfter('--state-dir', reload) === stateDir;
-    // The unit also matches if it has this command's configuration file and default state directory. Comparing state
-    // directories alone would miss a host whose configuration sets `state_dir`, because a command does not see that
-    // setting while the host is stopped.
-    const hasItsDefaults = wordAfter('--config', command) === config && defaultStateDir(env) === stateDir;
-    if (!isItsState && !hasItsDefaults) return undefined;
+    // `ExecReload` is missing in an old unit, and outdated after an edit of `state_dir`.
+    const startsIt = wordAfter('--config', command) === config && stateDirPath({ config }, env) === stateDir;
+    if (!isItsState && !startsIt) return undefined;
     return `systemctl ${mode === 'user' ? '--user ' : ''}start reelhost`;
   } catch {
     // There is no unit, or none that `service install` could have written.

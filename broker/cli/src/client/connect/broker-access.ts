@@ -76,6 +76,18 @@ export async function withBroker<T>(
   throw unreadable(runningHost(options).stateDir);
 }
 
+/**
+ * Calls `use` with a temporary broker on a journal, and never with the host on that directory's socket, which may be
+ * another directory's by now. Returns undefined if a broker holds the journal. @throws CommandError
+ */
+export async function withJournal<T>(
+  stateDir: string,
+  use: (client: BrokerClient) => Promise<T>,
+): Promise<T | undefined> {
+  const host = runningHost({ stateDir });
+  return (await borrowJournal(host, (socket) => ask({ ...host, socket }, {}, use)))?.value;
+}
+
 /** Converts a `BrokerError` to a `CommandError` with a suitable exit code. Any other error is returned unchanged. */
 export function asCommandError(error: unknown): unknown {
   if (!(error instanceof BrokerError)) return error;

@@ -15,7 +15,14 @@ import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
 import type { BrokerClient, ClientOptions } from '@reelhost/sdk';
 import { COMMAND_FILE } from '../../command-file.js';
 import { LOCAL_HOST } from '../../config/local-host-config.js';
-import { type HostPaths, type PathOptions, type RunningHost, runningHost } from '../../config/paths.js';
+import {
+  configuredStateDir,
+  type HostPaths,
+  hasJournal,
+  type PathOptions,
+  type RunningHost,
+  runningHost,
+} from '../../config/paths.js';
 import { type FfmpegAbsence, type OwnHost, withoutBroker, withoutFfmpeg } from '../../core/host-reach.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { printNotice } from '../../terminal/terminal.js';
@@ -385,6 +392,12 @@ async function startHost(attempt: Attempt): Promise<void> {
   if (existsSync(config)) await (await import('../../config/local-config.js')).readLocalConfig(host);
   else if (process.env['REELHOST_CONFIG']) note(`warning: REELHOST_CONFIG names a missing file: ${config}`);
   note('starting a host; it stops when it is idle');
+  const isByKey = configuredStateDir(config) === stateDir;
+  // Only the first start warns, because the check starts a broker. `doctor` and `up` always do.
+  if (isByKey && !hasJournal(stateDir) && attempt.started === undefined) {
+    const stranded = await (await import('../health/stranded-work.js')).strandedWork(host);
+    if (stranded !== undefined) printNotice(`warning: ${stranded.message}; ${stranded.fix}`);
+  }
   const isLazy = options.needsFfmpeg === false;
   takeStateFolder(stateDir);
   const log = new HostLog(stateDir);
@@ -392,8 +405,13 @@ async function startHost(attempt: Attempt): Promise<void> {
   const output = log.open();
   // Remove `npm_command`, because a host that seems to have been started by npm would exit with npm.
   const { npm_command: _, ...env } = outsideJob(process.env);
-  const pathVariables = { REELHOST_STATE_DIR: stateDir, TAY_SOCKET_PATH: publicSocket, REELHOST_CONFIG: config };
-  const child = spawn(process.execPath, [COMMAND_FILE, 'up', '--local', ...(isLazy ? ['--lazy'] : [])], {
+  // The commands of the host's jobs find it by these. Beside the key, the variable would only move a gateway's folder.
+  const pathVariables = {
+    ...(!isByKey && { REELHOST_STATE_DIR: stateDir }),
+    TAY_SOCKET_PATH: publicSocket,
+    REELHOST_CONFIG: config,
+  };
+  const child = spawn(process.execPath, [COMMAND_FILE, 'up', '--local', stateDir, ...(isLazy ? ['--lazy'] : [])], {
     cwd: '/',
     detached: true,
     stdio: ['ignore', output, output],

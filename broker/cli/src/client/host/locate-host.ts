@@ -3,7 +3,7 @@
  * there.
  */
 import { stateDirOf } from '@reelhost/daemon/host/state-dir';
-import { notedSocket, type PathOptions, runningHost } from '../../config/paths.js';
+import { defaultStateDir, notedSocket, type PathOptions, runningHost, stateDirPath } from '../../config/paths.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../health/broker-status.js';
 import { isUpAlive, readUpStatus } from '../state-dir/status-file.js';
@@ -22,19 +22,20 @@ export async function locateHost<Options extends PathOptions>(options: Options):
 
 /**
  * Like {@link locateHost}, for a command that changes the host. It asks the broker if the user has given `--socket`.
- * While `REELHOST_STATE_DIR` is unset, it also asks if `TAY_SOCKET_PATH` is set, or if no `up` runs in the default
- * state directory, because the configuration may name another one.
- * @throws CommandError notRunning if nothing answers on `--socket`, and the default state directory is another host's
+ * Unless `REELHOST_STATE_DIR` decides, it also asks if `TAY_SOCKET_PATH` is set, or if no `up` runs in the state
+ * directory, because the host may have started with another configuration.
+ * @throws CommandError notRunning if nothing answers on `--socket`, and the state directory is another host's
  */
 export async function locateNamedHost<Options extends PathOptions>(options: Options): Promise<Options> {
   const { REELHOST_STATE_DIR, TAY_SOCKET_PATH } = process.env;
+  const isByVariable = Boolean(REELHOST_STATE_DIR) && stateDirPath(options) === defaultStateDir();
   if (options.socket === undefined) {
-    if (REELHOST_STATE_DIR) return options;
+    if (isByVariable) return options;
     const up = TAY_SOCKET_PATH ? null : readUpStatus(runningHost(options).stateDir);
     return up !== null && isUpAlive(up) ? options : locateHost(options);
   }
   const located = await locateHost(options);
-  if (located.stateDir !== undefined || REELHOST_STATE_DIR) return located;
+  if (located.stateDir !== undefined || isByVariable) return located;
   const { publicSocket: socket, stateDir } = runningHost(options);
   if ((notedSocket(stateDir) ?? socket) === socket) return located;
   const advice = 'name its state directory with --state-dir';

@@ -39,8 +39,8 @@ export async function takeOver(config: UpConfig, log: UpLog): Promise<LifeLock> 
     new CommandError(ExitCode.alreadyRunning, `reelhost up is already running on ${stateDir} (process ${pid})`);
   for (let until = Date.now() + NAMED_WITHIN_MS; ; await wait(POLL_MS)) {
     if (file !== LOCAL_HOST) {
-      // Also stop an on-demand host that uses our socket but runs in the default state directory. A command that does
-      // not know the configured `state_dir` starts its host there.
+      // Also stop an on-demand host that uses our socket but runs in the default state directory. It is older than
+      // the configuration's `state_dir`, or was started without that configuration.
       const usual = defaultStateDir();
       if (usual !== stateDir && notedSocket(usual) === socket) await endOnDemandHost(usual, log);
       if (await endOnDemandHost(stateDir, log)) until = Date.now() + NAMED_WITHIN_MS;

@@ -5,6 +5,7 @@ import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { makeFolder } from '@reelhost/daemon/fs/durable-names';
 import { unmountedReason } from '@reelhost/daemon/platform/mount-points';
 import { expandHome, isFolder, type PathOptions } from '../../config/paths.js';
+import { formerFolderOf } from '../records/former-records.js';
 import { stateFolderOf } from '../records/watch-state.js';
 import { OutMount, unmountedText } from './out-mount.js';
 
@@ -24,11 +25,13 @@ export interface MissingFolder {
 
 export class FolderPresence {
   readonly #stateFolder: string;
+  readonly #formerFolder: string | undefined;
   readonly #namedOut: string | undefined;
   #waitsForMount = false;
 
   constructor(options: PathOptions & { readonly out?: string }) {
     this.#stateFolder = stateFolderOf(options);
+    this.#formerFolder = formerFolderOf(options);
     this.#namedOut = options.out && expandHome(options.out);
   }
 
@@ -46,7 +49,7 @@ export class FolderPresence {
   #checkOut(out: string, create: string | undefined): MissingFolder | undefined {
     // Access the folder before reading the mount table, because the access may trigger an automounter.
     const wasThere = isReachable(out);
-    const mount = new OutMount(this.#stateFolder, out, this.#namedOut ?? out);
+    const mount = new OutMount(this.#stateFolder, out, this.#namedOut ?? out, this.#formerFolder);
     const unmounted = mount.unmounted();
     // The owner declares that the unmounted disk is no longer used by putting a file into its empty mount point.
     const isRetired = this.#waitsForMount && unmounted !== undefined;

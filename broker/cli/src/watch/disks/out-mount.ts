@@ -6,7 +6,7 @@
  * A container's bind mount of an empty mount point counts as mounted. A queued job still writes there if it belongs to
  * a task, or if its output folder is the mount point itself.
  */
-import { opendirSync, readFileSync } from 'node:fs';
+import { existsSync, opendirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 import { writeWhole } from '@reelhost/daemon/fs/whole-file';
@@ -31,14 +31,22 @@ export class OutMount {
    * @param out the output folder, with symbolic links resolved
    * @param named the output folder as the user gave it. The mount point is stored under this path too, because a
    * symbolic link on a share cannot be resolved while the share is unmounted
+   * @param formerFolder has the records that `stateFolder` lacks, see former-records.ts
    */
   constructor(
     stateFolder: string,
     private readonly out: string,
     named: string,
+    formerFolder?: string,
   ) {
-    const files = [...new Set([out, named])].map((path) => join(stateFolder, `${digest(path)}.mount`));
-    this.#records = files.map((file) => ({ file, path: readRecord(file) }));
+    this.#records = [...new Set([out, named])].map((path) => {
+      const name = `${digest(path)}.mount`;
+      const file = join(stateFolder, name);
+      return {
+        file,
+        path: readRecord(formerFolder === undefined || existsSync(file) ? file : join(formerFolder, name)),
+      };
+    });
   }
 
   unmounted(): Unmounted | undefined {

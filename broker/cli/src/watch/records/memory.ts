@@ -201,6 +201,10 @@ export class WatchMemory {
     return this.#memos.keys();
   }
 
+  goneNames(): string[] {
+    return [...this.#gone];
+  }
+
   hasGone(name: string): boolean {
     return this.#gone.has(name);
   }

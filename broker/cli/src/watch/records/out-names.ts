@@ -61,6 +61,12 @@ export class OutNames {
     if (claims.length > 0) this.#append(claims);
   }
 
+  /** Copies those claims of `other` whose file and `{out}` are still free. */
+  merge(other: OutNames): void {
+    const claims = [...other.#byFile.values()].filter((claim) => this.#isFree(claim));
+    if (claims.length > 0) this.addAll(claims);
+  }
+
   /** Stores several claims with one flush. Some may lose to another watch's, which `outOf` then shows. */
   addAll(claims: readonly Claim[]): void {
     this.#append(claims);

@@ -5,9 +5,10 @@ import { isFat, isRemote, type Scan, type ScanPart, scanFolder, type WatchedFile
 import type { Changes, FolderChanges } from '../scan/folder-changes.js';
 import type { Setup } from '../setup.js';
 import { FileIdentities } from './file-identities.js';
+import { openMemory, openOutNames } from './former-records.js';
 import { commandKey } from './identity.js';
-import { WatchMemory } from './memory.js';
-import { OutNames } from './out-names.js';
+import type { WatchMemory } from './memory.js';
+import type { OutNames } from './out-names.js';
 import { stateFilesOf } from './watch-state.js';
 
 export class Records {
@@ -24,9 +25,9 @@ export class Records {
   ) {
     const { folder, out, feed, options } = setup;
     const { memory, outNames } = stateFilesOf(setup);
-    this.memory = new WatchMemory(memory, options.retry === true, isDryRun);
+    this.memory = openMemory(memory, options, options.retry === true, isDryRun);
     this.identities = new FileIdentities(commandKey(folder, out, feed.key), this.memory);
-    this.outNames = feed.overwrites ? new OutNames(outNames, isDryRun) : undefined;
+    this.outNames = feed.overwrites ? openOutNames(outNames, options, isDryRun) : undefined;
     this.outNames?.adopt(this.memory.names().map((name) => ({ file: join(folder, name), name })));
     this.oldResults = new OldResults(setup, this.memory, this.outNames, (file) => this.identities.of(file));
   }

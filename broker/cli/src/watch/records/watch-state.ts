@@ -1,11 +1,11 @@
 /** Locates the state files of a watch, which are accessible even while the watched folder is missing. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { type PathOptions, runningHost } from '../../config/paths.js';
+import { configPath, hasUnusableKey, type PathOptions, runningHost } from '../../config/paths.js';
+import { CommandError, ExitCode } from '../../exit-codes.js';
 import type { Feed } from '../jobs/feed.js';
+import { formerFileOf, openMemory, openOutNames } from './former-records.js';
 import { commandKey, digest } from './identity.js';
-import { WatchMemory } from './memory.js';
-import { OutNames } from './out-names.js';
 
 /** The values that determine where a watch's state files are. Symbolic links in `folder` and `out` are resolved. */
 interface Watch {
@@ -25,7 +25,12 @@ export function stateFilesOf({ folder, out, feed, options }: Watch): Record<'mem
   };
 }
 
+/** @throws CommandError badConfig if the state directory is unknown, because in another one every file would run again */
 export function stateFolderOf(options: PathOptions): string {
+  if (hasUnusableKey(options)) {
+    const problem = `the state_dir of ${configPath(options.config)} cannot be used, so the watch cannot find its records`;
+    throw new CommandError(ExitCode.badConfig, `${problem}; see: reelhost up --check`);
+  }
   return join(runningHost(options).stateDir, 'watched');
 }
 
@@ -35,9 +40,10 @@ export function stateFolderOf(options: PathOptions): string {
  */
 export function noteAllGone(watch: Watch): void {
   const files = stateFilesOf(watch);
-  if (!existsSync(files.memory) || watch.out === '') return;
-  const memory = new WatchMemory(files.memory, false);
-  const claimed = watch.feed.overwrites ? new OutNames(files.outNames).namesIn(watch.folder) : [];
+  const hasRun = existsSync(files.memory) || formerFileOf(files.memory, watch.options) !== undefined;
+  if (!hasRun || watch.out === '') return;
+  const memory = openMemory(files.memory, watch.options, false, false);
+  const claimed = watch.feed.overwrites ? openOutNames(files.outNames, watch.options, false).namesIn(watch.folder) : [];
   const gone = [...new Set([...memory.unsortedNames(), ...claimed])].filter((name) => !memory.hasGone(name));
   if (gone.length > 0) memory.move({ gone });
 }
