@@ -27,7 +27,7 @@ import { checkParts } from '../up/plan/part-check.js';
 import { type PartPlan, planParts } from '../up/plan/plan.js';
 import { version } from '../version.js';
 import { checkBencher } from './bencher-checks.js';
-import { checkBroker, checkDevice, checkLimits, checkPlatform } from './host-checks.js';
+import { checkBroker, checkDevice, checkLimits, checkPlatform, checkSystemCalls } from './host-checks.js';
 import { checkModel } from './model-checks.js';
 import { checkGateway, flagsOfPart } from './network-checks.js';
 import { checkOffers } from './offer-checks.js';
@@ -63,6 +63,7 @@ export async function doctor(
     checkPlatform(),
     ...(wsl === undefined ? [] : checkWsl(wsl, config?.guest)),
     checkLimits(),
+    ...checkSystemCalls(),
     await checkTimeZones(host.broker.answers ? { ...options, stateDir: actual.stateDir } : undefined),
     configResult,
     ...(await checkBroker(actual)).map((result) =>
@@ -71,7 +72,7 @@ export async function doctor(
         : result,
     ),
     ...(stranded === undefined ? [] : [warn('stranded', stranded.message, stranded.fix)]),
-    ...(await checkSharedSocket(actual.socket, config?.broker.args)),
+    ...checkSharedSocket(actual.socket, config?.broker.args),
     ...sourceCacheWarnings(host.sourceCache).map(({ message, fix }) => warn('cache', message, fix)),
     ...(otherWork && ffmpeg === undefined
       ? executors.map((result) => withOptionalFfmpeg(result, otherWork))

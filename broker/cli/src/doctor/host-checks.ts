@@ -4,6 +4,7 @@ import { SourceCacheFolder } from '@reelhost/daemon/cache/source-cache';
 import { nearestFolder } from '@reelhost/daemon/fs/private-folder';
 import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host/host-check';
 import { diskSpace } from '@reelhost/daemon/platform/disk-space';
+import { systemCallProblem } from '@reelhost/daemon/syscalls/libc';
 import { shellWord } from '@reelhost/protocol/internal';
 import { COMMAND_FILE } from '../command-file.js';
 import type { UpConfig } from '../config/config.js';
@@ -34,6 +35,16 @@ export function checkPlatform(): CheckResult {
     return warn('platform', `${found}: reelhost is untested on a real Mac`, hint);
   }
   return pass('platform', found);
+}
+
+/** Checks that koffi can be loaded. Returns no result if it can. */
+export function checkSystemCalls(): CheckResult[] {
+  const problem = systemCallProblem();
+  if (problem === undefined) return [];
+  const effects =
+    "a replaced file becomes private, a watch can miss a stalled upload, a sandbox cannot lock a database, and a shared socket's users see each other's jobs";
+  const hint = "install reelhost again on this host, without npm's --omit=optional";
+  return [warn('system_calls', `${problem}, so ${effects}`, hint)];
 }
 
 /**

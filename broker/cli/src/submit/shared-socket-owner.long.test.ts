@@ -188,6 +188,11 @@ test.runIf(canRun && requires('mount'))(
       message: expect.stringContaining('koffi cannot be loaded'),
       fix: expect.stringContaining('private_socket = false'),
     });
+    expect(await host.doctor('system_calls')).toMatchObject({
+      state: 'warn',
+      message: expect.stringContaining('Cannot find the native Koffi module'),
+      fix: expect.stringContaining('install reelhost again'),
+    });
   },
 );
 
