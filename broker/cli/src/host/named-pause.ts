@@ -23,6 +23,7 @@ import { plain, print, printJson } from '../terminal/terminal.js';
 import type { PauseOptions } from './pause.js';
 import { checkNote, findHost } from './pause-control.js';
 import { pausesNamed, targetNamed } from './pause-names.js';
+import { prepareQueueCheck } from './pause-queue.js';
 import { askWhatRuns } from './work-left.js';
 
 const POLL_MS = 250;
@@ -61,6 +62,7 @@ export async function pauseNamed(name: string | undefined, options: PauseOptions
   const host = await currentHost(name, options);
   const target = queueOf(options) ?? (await targetNamed(name ?? '', host));
   if (target.kind === 'executor') await refuseNameless(host, target);
+  const checkQueue = target.kind === 'queue' ? await prepareQueueCheck(target.name, host, options) : undefined;
   takeStateFolder(host.stateDir);
   writeNamedPause(host.stateDir, target, (earlier) => {
     // With `--wait`, keep the earlier terms, so that waiting does not make a timed pause endless.
@@ -71,6 +73,7 @@ export async function pauseNamed(name: string | undefined, options: PauseOptions
     };
   });
   await rereadGate(host.socket);
+  await checkQueue?.();
   // A very short pause may be over already.
   const pause = findPause(host, target) ?? { ...target, note: null, until: new Date().toISOString() };
   if (options.json !== true) print(describePause(pause));

@@ -39,6 +39,21 @@ test('a filter refuses a queue that nothing names, and takes any other', async (
   expect(await owner.run('wait', '--queue', 'Newer')).toMatchObject(refusal('did you mean newer?'));
 });
 
+test('pause warns of an unknown queue, and with --wait refuses it and pauses nothing', async ({ owner }) => {
+  owner.configure('[queues]\nlimited = 1');
+  expect(await owner.run('pause', '--queue', 'limited', '--wait')).toMatchObject({ code: 0, err: '' });
+  expect(await owner.run('pause', '--queue', 'limted', '--wait')).toMatchObject(refusal('did you mean limited?'));
+  await owner.up();
+  await owner.ok('submit', '--no-outputs', '--queue', 'cnn', '--delay', '100h', '--', 'true');
+  expect(await owner.run('pause', '--queue', 'cnm', '--wait')).toMatchObject(refusal('did you mean cnn?'));
+  expect((await owner.status()).pauses).toMatchObject([{ name: 'limited' }]);
+
+  const warning = expect.stringMatching(/^warning: no job has the queue "cnm".*did you mean cnn\?\n$/);
+  expect(await owner.run('pause', '--queue', 'cnm')).toMatchObject({ code: 0, err: warning });
+  expect((await owner.run('submit', '--queue', 'cnm', '--', 'true')).err).toContain('new jobs wait: queue cnm');
+  expect(await owner.run('pause', '--queue', 'cnn', '--wait')).toMatchObject({ code: 0, err: '' });
+});
+
 test('pause and [queues] take exactly the names that a job can have', async ({ owner }) => {
   const longest = `${'é'.repeat(127)}x`;
   expect(await owner.run('pause', '--queue', `${longest}x`)).toMatchObject(refusal('at most 255 bytes'));
