@@ -68,9 +68,18 @@ export function stage(name, target) {
   copyPackage(own, target, withTypes, {
     dependencies,
     // The install survives a failed compilation, and `reelhost doctor` explains the fix.
-    optionalDependencies: koffi && { koffi, ...(sqlite && { 'better-sqlite3': sqlite, ...SSH_ADDON }) },
+    optionalDependencies: koffi && {
+      koffi,
+      ...koffiBinaries(),
+      ...(sqlite && { 'better-sqlite3': sqlite, ...SSH_ADDON }),
+    },
     bundleDependencies: needed.map(({ manifest }) => manifest.name),
   });
+}
+
+/** A global install with npm 10 takes the binaries of all platforms, 40 MB, unless we call them optional too. */
+function koffiBinaries() {
+  return manifestIn(join(ROOT, 'node_modules/koffi')).optionalDependencies;
 }
 
 /** @param {Workspace} workspace @param {string} target @param {boolean} withTypes @param {object} overrides */
