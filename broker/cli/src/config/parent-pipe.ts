@@ -7,13 +7,13 @@
 export const PARENT_PIPE_VARIABLE = 'REELHOST_PARENT_PIPE';
 
 /** Longest time from the end of the parent to the end of the child, in milliseconds. */
-const STOP_WITHIN_MS = 15_000;
+export const ORPHAN_LIFE_MS = 15_000;
 
 /**
  * Stops this process when the pipe from `up` closes. It does nothing unless `PARENT_PIPE_VARIABLE` is set, and it does
  * not keep the process alive. The process exits after `withinMs` at the latest.
  */
-export function watchParentPipe(withinMs = STOP_WITHIN_MS): void {
+export function watchParentPipe(withinMs = ORPHAN_LIFE_MS): void {
   void parentGone().then(() => {
     setTimeout(() => process.exit(1), withinMs).unref();
     process.kill(process.pid, 'SIGTERM');

@@ -1,28 +1,23 @@
 /**
  * Handles an earlier `reelhost up` on the same state directory. If it still runs, this one refuses to start, unless the
- * earlier one is an on-demand host, which is stopped. If it was killed, its components may still be stopping and hold
- * the locks. They are signalled again, and then killed. No work is lost, because every component keeps its state on
- * disk. An unrelated process that has reused a pid is never touched.
+ * earlier one is an on-demand host, which is stopped. If it was killed, the processes that it has left are ended.
  */
 
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { LifeLock, LockedError } from '@reelhost/daemon/fs/life-lock';
 import { HOST_FILES } from '@reelhost/daemon/host/host-files';
-import { processMark } from '@reelhost/daemon/platform/processes';
-import { SAVE_MS } from '@reelhost/protocol/internal';
 import { askToStop } from '../../client/host/requests.js';
 import type { UpLog } from '../../client/state-dir/host-log.js';
 import { loadSqlite } from '../../client/state-dir/lock-database.js';
-import { isUpAlive, isUpIdentified, readUpStatus, type UpStatus } from '../../client/state-dir/status-file.js';
+import { isUpAlive, isUpIdentified, readUpStatus } from '../../client/state-dir/status-file.js';
 import type { UpConfig } from '../../config/config.js';
 import { LOCAL_HOST } from '../../config/local-host-config.js';
 import { defaultStateDir, notedSocket } from '../../config/paths.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
+import { endLeftParts } from './left-parts.js';
 import { endLeftResidents } from './resident-process.js';
 
-/** How long the components of a killed predecessor get to stop before they are killed, in milliseconds. */
-const FORCED_STOP_MS = 5_000;
 /** How long to wait for the status file of a host that holds the lock. */
 const NAMED_WITHIN_MS = 30_000;
 const POLL_MS = 50;
@@ -81,44 +76,4 @@ async function endOnDemandHost(stateDir: string, log: UpLog): Promise<boolean> {
     log('info', 'up.awaits_predecessor', { jobs });
   }
   return true;
-}
-
-async function endLeftParts(before: UpStatus, log: UpLog): Promise<void> {
-  const left = before.parts.flatMap(({ name, executor, pid, mark }) =>
-    pid === null || mark === null ? [] : [{ name, pid, mark, saveMs: executor?.startsWith('task:') ? SAVE_MS : 0 }],
-  );
-  const lives = ({ pid, mark }: { pid: number; mark: string }): boolean => processMark(pid) === mark;
-  const parts = left.filter(lives);
-  if (parts.length === 0) return;
-  log('warn', 'up.ends_predecessor', { parts: parts.map(({ name }) => name) });
-  // The broker goes last, to record what the executors report as they stop.
-  for (const isBroker of [false, true])
-    await endParts(
-      parts.filter(({ name }) => (name === 'broker') === isBroker),
-      lives,
-    );
-}
-
-/** A component's `saveMs` is the further time that its programs have to save their work. */
-async function endParts<Part extends { readonly pid: number; readonly saveMs: number }>(
-  parts: readonly Part[],
-  lives: (part: Part) => boolean,
-): Promise<void> {
-  // All tasks share one process, which must get only one signal.
-  for (const pid of new Set(parts.filter(lives).map((part) => part.pid))) signal(pid, 'SIGTERM');
-  const end = async (part: Part): Promise<void> => {
-    const until = Date.now() + FORCED_STOP_MS + part.saveMs;
-    while (lives(part) && Date.now() < until) await wait(POLL_MS);
-    if (lives(part)) signal(-part.pid, 'SIGKILL');
-    while (lives(part) && Date.now() < until + FORCED_STOP_MS) await wait(POLL_MS);
-  };
-  await Promise.all(parts.map(end));
-}
-
-function signal(pid: number, name: NodeJS.Signals): void {
-  try {
-    process.kill(pid, name);
-  } catch {
-    // The process has ended by itself in the meantime.
-  }
 }
