@@ -5,7 +5,7 @@ import type { CancelOptions } from '../job-control/cancel.js';
 import type { RunOptions } from '../run/run.js';
 import { parseCount, parseDurationMs, parsePast } from '../terminal/flag-values.js';
 import { addExtensions, addPattern } from '../terminal/name-flags.js';
-import type { WatchOptions } from '../watch/setup.js';
+import type { WatchFlags } from '../watch/flags.js';
 import type { CommandMaker, PathFlags } from './command-maker.js';
 import { withFilterFlags } from './filter-flags.js';
 import { withDependencyFlags, withDistributionFlags, withJobFlags, withNameFlags } from './job-flags.js';
@@ -74,12 +74,13 @@ export function declareWorkCommands(maker: CommandMaker): void {
     .option('-c, --config <file>', 'the TOML file (REELHOST_CONFIG)')
     .option('--json', 'print JSON lines; the default when the output is not a terminal')
     .addOption(new Option('--attached', 'use the host that runs, start none').hideHelp())
-    .action(async (folder: string, words: string[], options: WatchOptions) => {
-      if (options.config !== undefined) await (await import('../watch/configured-watches.js')).requireConfig(options);
+    .action(async (folder: string, words: string[], flags: WatchFlags) => {
+      if (flags.config !== undefined) await (await import('../watch/configured-watches.js')).requireConfig(flags);
+      const options = (await import('../watch/flags.js')).optionsOf(folder, words, flags);
       if (options.markDone === true)
-        return maker.end(await (await import('../watch/mark-done/mark-done.js')).markDone({ folder, words, options }));
+        return maker.end(await (await import('../watch/mark-done/mark-done.js')).markDone(options));
       if (options.dryRun === true) throw usage('--dry-run needs --mark-done');
-      maker.end(await (await import('../watch/watch.js')).watch(folder, words, options));
+      maker.end(await (await import('../watch/watch.js')).watch(options));
     });
   withJobFlags(withDistributionFlags(watch));
 

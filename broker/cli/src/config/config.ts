@@ -20,7 +20,8 @@ import { expandHome, type HostPaths } from './paths.js';
 import { HOW_TO_JOIN, storedCredential } from './sender-credential.js';
 import { grantProblems } from './task-sandbox.js';
 import { asMeant } from './typed-text.js';
-import type { ProcessConfig, WatchConfig } from './work-tables.js';
+import type { WatchConfig } from './watch-table.js';
+import type { ProcessConfig } from './work-tables.js';
 
 type GatewayKeys = Pick<WatchConfig, 'gateway' | 'token_file' | 'ca_file'>;
 

@@ -1,9 +1,10 @@
 /** Defines the `[model]` table, and derives the bridge's flags from it. The bridge validates the address. */
 import { unitsFault } from '@reelhost/protocol/internal';
+import { Argument } from '@reelhost/daemon/tasks/common-keys';
 import { z } from 'zod';
 import { flag } from './part.js';
 import { type ResourceTable, usesProblem } from './resource-table.js';
-import { Argument, Executor } from './work-tables.js';
+import { Executor } from './work-tables.js';
 
 const Url = z
   .url({ protocol: /^https?$/, error: 'must be an address such as http://127.0.0.1:11434', abort: true })

@@ -1,6 +1,7 @@
 /**
  * Defines the plan of a component (a "part" in the code) that `reelhost up` supervises, and helpers that build plans.
  */
+import { SETTINGS_VARIABLE } from '@reelhost/daemon/tasks/settings';
 import type { ExecutorPolicy } from '@reelhost/protocol';
 import type { PartKind } from '../core/supervisor/host-state.js';
 import type { PartState } from '../core/supervisor/supervision.js';
@@ -13,6 +14,8 @@ export interface PartPlan {
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
   readonly workingDir: string | undefined;
+  /** The settings of a watch, a task or the offers, which the component receives as one value. A change restarts it. */
+  readonly settings?: object;
   /** The time limit of a graceful stop, in milliseconds. After that, the component is killed. */
   readonly stopWithinMs: number;
   /** An executor's `stop_sec`. */
@@ -88,6 +91,11 @@ export interface PartView extends PartPlan {
   readonly socket?: string | undefined;
   /** The ids of a resident executor and of its current or next process, for the broker's policy. */
   readonly ids?: Pick<ExecutorPolicy, 'resident_id' | 'start_id'>;
+}
+
+/** The environment of a component's own process, which also carries its settings. */
+export function environmentOf({ env, settings }: Pick<PartPlan, 'env' | 'settings'>): PartPlan['env'] {
+  return settings === undefined ? env : { ...env, [SETTINGS_VARIABLE]: JSON.stringify(settings) };
 }
 
 /** Returns a flag and its value as arguments, or no arguments if the value is undefined. */

@@ -16,6 +16,14 @@ export interface SenderFiles {
 /** The advice for an error that says that this host has no token for a gateway. */
 export const HOW_TO_JOIN = 'run the line that "reelhost gateway invite --sender NAME" prints';
 
+/** Returns why work cannot be sent to this address, worded to follow the name of its key or flag. */
+export function gatewayProblem(gateway: string): string | undefined {
+  const url = URL.canParse(gateway) ? new URL(gateway) : undefined;
+  if (url && /^https?:$/.test(url.protocol) && `${url.username}${url.password}${url.search}${url.hash}` === '')
+    return undefined;
+  return 'must be an address such as https://gateway.example.com, without a password or query';
+}
+
 /**
  * Returns the paths of the sender's token and CA certificate for a gateway, whether or not the files exist. `config` is
  * the configuration file's path, which need not exist either.

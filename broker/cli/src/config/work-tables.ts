@@ -3,14 +3,12 @@
 import { commandTaskProblem } from '@reelhost/daemon/tasks/command-task';
 import { readStdinPlaceholder, STDIN_RULE } from '@reelhost/daemon/tasks/job-placeholders';
 import { TASK_STOP_SIGNALS } from '@reelhost/daemon/tasks/task-process';
-import { MAX_JOB_TIMEOUT_MS_EXTENSION, MAX_RETRIES, type ResourceCounts, readUses } from '@reelhost/protocol';
+import { MAX_RETRIES } from '@reelhost/protocol';
+import { Argument, Gateway, TimeoutSec, Uses } from '@reelhost/daemon/tasks/common-keys';
 import { z } from 'zod';
-import { patternProblem } from '../core/name-patterns.js';
-import { parseChunkSec } from '../terminal/flag-values.js';
 import { executorProblems, InputLimitKeys, Inputs, Labels, taskProblems } from './fleet-keys.js';
 import { EXECUTOR_NAMES } from './handover.js';
 import { OfferArgs } from './offer-args.js';
-import { PRESETS } from './presets.js';
 import {
   placeholderProblem,
   processVariableProblem,
@@ -18,16 +16,15 @@ import {
   residentProblem,
   usesProblem,
 } from './resource-table.js';
+import { combinationFaults } from './watch-settings.js';
+import { type WatchConfig, WatchKeys } from './watch-table.js';
 
 const DAY_SEC = 86_400;
-const MAX_TIMEOUT_SEC = MAX_JOB_TIMEOUT_MS_EXTENSION / 1_000;
-const MAX_SETTLE_SEC = 604_800;
 
-export const Argument = z.string().refine((text) => !text.includes('\0'), 'must not contain a NUL character');
+
 const Variable = z.string().regex(/^[A-Za-z_][A-Za-z0-9_]*$/, 'is not a valid variable name');
 const Env = z.record(Variable, Argument);
 const COMMAND = 'must be a list of the program and its arguments, such as ["whisper", "{file}"]; there is no shell';
-const CHUNK = 'must be a duration from "1s", such as "60s", or "off"';
 
 const SANDBOX = 'must be true, false or a table such as { read = ["~/.cache/whisper"] }';
 const NO_SANDBOX =
@@ -46,13 +43,6 @@ const STOP_SIGNAL_CONFLICTS = [
 
 const Sandbox = z.union([z.boolean(), z.strictObject({ read: z.array(Argument.min(1)).default([]) })], SANDBOX);
 
-const Uses = z.unknown().transform((value, context): ResourceCounts => {
-  const counts = readUses(value);
-  if (typeof counts !== 'string') return counts;
-  context.addIssue({ code: 'custom', message: `${counts}; write ["gpu"] or { cpu = 4 }` });
-  return z.NEVER;
-});
-
 /** The keys that `[[executor]]` and `[[task]]` share. */
 const Process = z.object({
   env: Env.default({}),
@@ -60,7 +50,7 @@ const Process = z.object({
   working_dir: Argument.optional(),
   /** How long running jobs may go on after SIGTERM. */
   stop_sec: z.int().min(1).max(DAY_SEC).default(10),
-  timeout_sec: z.int().min(1).max(MAX_TIMEOUT_SEC).optional(),
+  timeout_sec: TimeoutSec.optional(),
   /** The memory limit for the whole process tree of a task's job, or of an executor. */
   max_memory_gib: z
     .number(MEMORY)
@@ -72,14 +62,6 @@ const Process = z.object({
   ignore_pause: z.boolean().default(false),
   /** Overrides `[guest] priority`. */
   cpu_priority: z.enum(['normal', 'low', 'lowest']).optional(),
-});
-
-/** The keys by which a `[[task]]` or a `[[watch]]` sends its work to a fleet. */
-const Gateway = z.object({
-  gateway: z.url({ protocol: /^https?$/, error: 'must be an address such as https://gateway.example.com' }).optional(),
-  token_file: Argument.min(1).optional(),
-  ca_file: Argument.min(1).optional(),
-  org: Argument.min(1).optional(),
 });
 
 export const Executor = z
@@ -217,53 +199,13 @@ export const Commands = z.strictObject({
   cpu_priority: Process.shape.cpu_priority,
 });
 
-const NamePattern = Argument.superRefine((pattern, context) => {
-  const problem = patternProblem(pattern);
-  if (problem !== undefined) refuse(context, [], problem);
-});
-
-export const Watch = z
-  .strictObject({
-    folder: Argument.min(1),
-    out: Argument.min(1).optional(),
-    preset: z.enum(PRESETS.map(({ name }) => name)).optional(),
-    /** Arguments for ffmpeg, with `{in}` and `{out}`. */
-    command: z.array(Argument).min(1).optional(),
-    task: Argument.min(1).optional(),
-    /** The task's arguments. */
-    args: z.record(z.string(), z.unknown(), 'must be a table, such as { file = "{in}" }').optional(),
-    ext: z.array(Argument.min(1)).min(1).optional(),
-    exclude: z.array(NamePattern, 'must be a list of patterns, such as ["Extras", "*-trailer.*"]').optional(),
-    allow_damaged: z.boolean().default(false),
-    chunk: z.string(CHUNK).refine(isChunk, CHUNK).optional(),
-    ...Gateway.shape,
-    subfolders: z.boolean().default(false),
-    backup: z.boolean().default(true),
-    settle_sec: z.int().min(1).max(MAX_SETTLE_SEC).optional(),
-    at_once: z.int().min(1).max(64).default(1),
-    priority: z.int().min(-1_000_000).max(1_000_000).optional(),
-    uses: Uses.default({}),
-    exclusive: z.boolean().default(false),
-    timeout_sec: z.int().min(1).max(MAX_TIMEOUT_SEC).optional(),
-  })
-  .superRefine(({ preset, command, task, args, out, allow_damaged, ...rest }, context) => {
-    if ([preset, command, task].filter((kind) => kind !== undefined).length !== 1) {
-      return refuse(context, [], 'give either preset or command, or a task');
-    }
-    if (task === undefined && out === undefined)
-      refuse(context, ['out'], 'is missing; name the folder for the results');
-    if (task === undefined && args !== undefined) refuse(context, ['args'], 'applies only to a task');
-    if (task !== undefined && allow_damaged) refuse(context, ['allow_damaged'], 'does not apply to a task');
-    for (const key of ['chunk', 'gateway'] as const)
-      if (task !== undefined && rest[key] !== undefined) refuse(context, [key], 'does not apply to a task');
-    for (const key of ['token_file', 'ca_file', 'org'] as const)
-      if (rest.gateway === undefined && rest[key] !== undefined) refuse(context, [key], 'needs gateway');
+export const Watch = WatchKeys.superRefine((watch, context) => {
+    for (const [key, message] of combinationFaults(watch)) refuse(context, key === '' ? [] : [key], message);
   });
 
 export type ProcessConfig = z.infer<typeof Process>;
 export type ExecutorConfig = z.infer<typeof Executor>;
 export type TaskConfig = z.infer<typeof Task>;
-export type WatchConfig = z.infer<typeof Watch>;
 
 interface WorkTables {
   readonly broker: { readonly enabled: boolean };
@@ -317,15 +259,6 @@ function checkPlaceholders({ resources, task, executor }: WorkTables, context: z
       check(problem, 'executor', at, 'env', name);
     }
     if (resident) check(residentProblem([...command, ...args], uses, resources), 'executor', at, 'command');
-  }
-}
-
-function isChunk(text: string): boolean {
-  try {
-    parseChunkSec(text);
-    return true;
-  } catch {
-    return false;
   }
 }
 

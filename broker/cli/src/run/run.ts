@@ -10,7 +10,6 @@ import { removeChunks } from '@reelhost/daemon/encodes/kept-chunks';
 import { LOCAL_RUN_TASK, removeLocalOrder } from '@reelhost/daemon/encodes/local-run';
 import { isRecording } from '@reelhost/daemon/encodes/recordings';
 import { bytesOf, MAX_FILE_NAME_BYTES } from '@reelhost/media/internal';
-import { shellWord } from '@reelhost/protocol/internal';
 import type { BrokerClient, JobOutcome } from '@reelhost/sdk';
 import { withJobHost } from '../client/caller/enclosing-job.js';
 import { asCommandError } from '../client/connect/broker-access.js';
@@ -33,6 +32,7 @@ import {
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { type PresetFlags, presetCommand, presetOrder } from '../config/presets.js';
 import { currentFolder, requireUtf8Arguments } from '../config/utf8-names.js';
+import { ffmpegWords, otherProgramProblem } from '../core/ffmpeg-words.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { print, printJson, printNotice } from '../terminal/terminal.js';
@@ -265,22 +265,8 @@ function missingInput(argv: readonly string[]): string | undefined {
 }
 
 /** Removes the optional first word `ffmpeg`. @throws CommandError if the first word names another program */
-export function withoutProgram(words: readonly string[], instead?: string): string[] {
-  const program = /^(?:.*\/)?(ffmpeg|ffprobe)$/.exec(words[0] ?? '')?.[1];
-  if (program === 'ffprobe') throw new CommandError(ExitCode.usage, 'only ffmpeg runs as a job; run ffprobe directly');
-  const [first = '-'] = words;
-  // Reject another program's name, which ffmpeg would take for an output file.
-  if (program === undefined && isProgram(first)) {
-    const advice =
-      instead === undefined
-        ? `queue any other with: reelhost submit -- ${shellWord(first)} …`
-        : `declare ${first} as a [[task]] in the configuration, then: ${instead}`;
-    throw new CommandError(ExitCode.usage, `this command runs only ffmpeg; ${advice}`);
-  }
-  return words.slice(program === undefined ? 0 : 1);
-}
-
-/** Whether a first word looks like a program, because it is neither an option nor the name of a media file. */
-function isProgram(word: string): boolean {
-  return !/^[-{]/.test(word) && !/\.(?!(?:sh|bash|py|pl|rb|[cm]?js|php|exe|\d\d?)$)\w{1,8}$/.test(word);
+function withoutProgram(words: readonly string[]): string[] {
+  const problem = otherProgramProblem(words);
+  if (problem !== undefined) throw new CommandError(ExitCode.usage, problem);
+  return ffmpegWords(words);
 }

@@ -23,6 +23,7 @@ export function readDemands(attribute: unknown): JobDemands {
 /**
  * Checks that the job can fill the placeholders of its task and of `--env`.
  * @param variables the values of `--env`
+ * @param addUses says how the user gives the job a resource
  * @throws CommandError usage
  */
 export async function requireDemands(
@@ -30,6 +31,7 @@ export async function requireDemands(
   { task, after = [], uses = {} }: Pick<EnqueueRequest, 'task' | 'after' | 'uses'>,
   ofTask: JobDemands | undefined,
   variables: Readonly<Record<string, string>> = {},
+  addUses = (name: string): string => `add --uses ${shellWord(name)}`,
 ): Promise<void> {
   const ofFlags = demandsOf(jobPlaceholdersOf(Object.values(variables)));
   for (const [who, demands] of [
@@ -38,7 +40,7 @@ export async function requireDemands(
   ] as const) {
     if (demands === undefined) continue;
     let fault = dependencyCountFault(demands, after.length);
-    for (const name of demands.units) fault ??= await unitFault(client, task, name, Object.hasOwn(uses, name));
+    for (const name of demands.units) fault ??= await unitFault(client, task, name, Object.hasOwn(uses, name), addUses(name));
     if (fault !== undefined) throw new CommandError(ExitCode.usage, `${who}: ${fault}`);
   }
 }
@@ -48,6 +50,7 @@ async function unitFault(
   task: string,
   name: string,
   isAsked: boolean,
+  advice: string,
 ): Promise<string | undefined> {
   const resource = (await inspect(client, 'resources')).data.resources.find((each) => each.name === name);
   if (resource?.units === undefined) {
@@ -55,7 +58,7 @@ async function unitFault(
     return `{uses.${name}}: ${what}; name its units in [resources], as in ${name} = ["0", "1"], then: reelhost reload`;
   }
   if (isAsked || mayTaskUse(requireStateDir(client), task, name)) return undefined;
-  return `{uses.${name}}: the job would not hold ${name}; add --uses ${shellWord(name)}`;
+  return `{uses.${name}}: the job would not hold ${name}; ${advice}`;
 }
 
 /**

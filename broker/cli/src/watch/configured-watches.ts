@@ -1,42 +1,25 @@
 /** Reads the configuration for `watch`: the `[[watch]]` tables of a folder, and the names of the tasks. */
 import { existsSync } from 'node:fs';
 import { readConfig, type UpConfig } from '../config/config.js';
-import { expandHome, hostPaths } from '../config/paths.js';
+import { hostPaths, type PathOptions } from '../config/paths.js';
 import { usage } from '../exit-codes.js';
 import { adviceFor } from '../submit/task-host.js';
-import { addExtensions } from '../terminal/name-flags.js';
-import { expectedPath, type WatchArguments, type WatchOptions } from './setup.js';
+import { expectedPath } from './setup.js';
+import type { WatchOptions } from './watch-options.js';
 
 /** Checks the file of `--config`, which a running host would not read. @throws CommandError badConfig */
-export async function requireConfig(options: WatchOptions): Promise<void> {
+export async function requireConfig(options: PathOptions): Promise<void> {
   await readConfig(hostPaths(options));
 }
 
-/**
- * Passes on only the keys that decide a watch's identity and its files. They must mean what they do in up/plan/plan.ts.
- * @throws CommandError usage if the folder has no `[[watch]]`, or badConfig
- */
-export async function configuredWatches(folder: string, options: WatchOptions): Promise<WatchArguments[]> {
-  const config = await readTablesOf(folder, options);
+/** @throws CommandError usage if the folder has no `[[watch]]`, or badConfig */
+export async function configuredWatches(options: WatchOptions): Promise<WatchOptions[]> {
+  const config = await readTablesOf(options);
   if (config === undefined) {
     const advice = 'put the new paths there first, or give the arguments of the watch, such as --out and --preset';
-    throw usage(`${hostPaths(options).config} has no [[watch]] of ${expectedPath(expandHome(folder))}; ${advice}`);
+    throw usage(`${hostPaths(options).config} has no [[watch]] of ${expectedPath(options.folder)}; ${advice}`);
   }
-  return config.watch.map(({ folder, command = [], out, preset, task, args, ext, exclude = [], subfolders }) => ({
-    folder,
-    words: command,
-    options: {
-      ...options,
-      stateDir: config.stateDir,
-      subfolders,
-      exclude,
-      ...(out !== undefined && { out }),
-      ...(preset !== undefined && { preset }),
-      ...(task !== undefined && { task }),
-      ...(args !== undefined && { args: JSON.stringify(args) }),
-      ...(ext !== undefined && { ext: addExtensions(ext.join(',')) }),
-    },
-  }));
+  return config.watch.map((table) => ({ ...options, ...table, isConfigured: true, stateDir: config.stateDir }));
 }
 
 /**
@@ -44,17 +27,17 @@ export async function configuredWatches(folder: string, options: WatchOptions): 
  * there. `--state-dir` wins.
  * @throws CommandError badConfig
  */
-export async function withConfiguredState(folder: string, options: WatchOptions): Promise<WatchOptions> {
-  const config = options.stateDir === undefined ? await readTablesOf(folder, options) : undefined;
+export async function withConfiguredState(options: WatchOptions): Promise<WatchOptions> {
+  const config = options.stateDir === undefined ? await readTablesOf(options) : undefined;
   return config === undefined ? options : { ...options, stateDir: config.stateDir };
 }
 
 /** Returns the configuration with only the `[[watch]]` tables of the folder, or undefined if it has none. */
-async function readTablesOf(folder: string, options: WatchOptions): Promise<UpConfig | undefined> {
+async function readTablesOf(options: WatchOptions): Promise<UpConfig | undefined> {
   const places = hostPaths(options);
   if (!existsSync(places.config)) return undefined;
   const config = await readConfig(places);
-  const path = expectedPath(expandHome(folder));
+  const path = expectedPath(options.folder);
   const watch = config.watch.filter((table) => expectedPath(table.folder) === path);
   return watch.length === 0 ? undefined : { ...config, watch };
 }

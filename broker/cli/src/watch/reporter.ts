@@ -113,6 +113,11 @@ export function skippedText({ file, reason }: Skipped): string {
   return `${file} is skipped: ${reason}`;
 }
 
+/** Rewords why a file is skipped for a `[[watch]]`, whose owner writes keys. */
+function withKeys(reason: string): string {
+  return reason.replace(/--subfolders$/, 'subfolders = true').replace(/^--ext|--ext$/, 'the key ext');
+}
+
 /**
  * Returns the sentence that describes an event.
  * @param isOfHost whether `reelhost up` runs the watch from a `[[watch]]` table. The user then cannot add `--retry`
@@ -130,7 +135,7 @@ function formatEvent(event: WatchEvent, isOfHost: boolean): string {
     case 'unnamed':
       return `${event.file} is skipped, because its name is not UTF-8; rename it`;
     case 'skipped':
-      return skippedText(event);
+      return skippedText(isOfHost ? { ...event, reason: withKeys(event.reason) } : event);
     case 'begins': {
       const renamed = event.outName === undefined ? '' : ` as ${event.outName}, because another file has its name`;
       const note = event.note === undefined ? '' : `; ${event.note}`;

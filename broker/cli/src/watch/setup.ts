@@ -1,38 +1,17 @@
-/** Declares the options of a watch, and resolves its folders. */
+/** Resolves the folders of a watch. */
 
 import { existsSync, readlinkSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { isSameFile } from '@reelhost/chunked/internal';
-import { expandHome } from '../config/paths.js';
 import { requireUtf8Folder } from '../config/utf8-names.js';
+import { OWN_OUT } from '../config/watch-settings.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { FolderPresence, type WatchPaths } from './disks/folder-presence.js';
-import type { Feed, FeedFlags } from './jobs/feed.js';
+import type { Feed } from './jobs/feed.js';
 import { noteAllGone } from './records/watch-state.js';
 import type { Reporter } from './reporter.js';
-
-/** The options of `watch`. */
-export interface WatchOptions extends FeedFlags {
-  readonly ext?: readonly string[];
-  readonly exclude?: readonly string[];
-  readonly subfolders?: boolean;
-  readonly once?: boolean;
-  readonly retry?: boolean;
-  readonly markDone?: boolean;
-  readonly backup?: boolean;
-  readonly atOnce: number;
-  readonly settle?: number;
-  readonly attached?: boolean;
-  readonly json?: boolean;
-}
-
-/** A command line of `watch`. `words` is an ffmpeg command, or empty. */
-export interface WatchArguments {
-  readonly folder: string;
-  readonly words: readonly string[];
-  readonly options: WatchOptions;
-}
+import type { WatchOptions } from './watch-options.js';
 
 /** The folders, options and dependencies of a watch. */
 export interface Setup {
@@ -61,12 +40,11 @@ const MAX_LINKS = 40;
  * @throws CommandError usage
  */
 export async function resolvePaths(
-  folder: string,
   { feed, options, reporter }: Omit<Setup, 'folder' | 'out'>,
   onWait?: (paths: WatchPaths, reason: string, isOutMissing: boolean) => Promise<void>,
 ): Promise<WatchPaths> {
-  const [from, to] = [expandHome(folder), expandHome(options.out ?? folder)];
-  const currentPaths = (): WatchPaths => expectedPaths(folder, options);
+  const [from, to] = [options.folder, options.out ?? options.folder];
+  const currentPaths = (): WatchPaths => expectedPaths(options);
   const presence = new FolderPresence(options);
   let wasMissing = false;
   for (let reported = ''; ; await wait(RETRY_MS)) {
@@ -94,12 +72,12 @@ export async function resolvePaths(
 /** @throws CommandError usage */
 export function requireOwnOut({ folder, out }: WatchPaths): void {
   if (out !== '' && isSameFile(folder, out))
-    throw new CommandError(ExitCode.usage, 'the results need a folder of their own, or they would be encoded again');
+    throw new CommandError(ExitCode.usage, OWN_OUT);
 }
 
 /** Returns the real paths of both folders, whether or not they exist. Creates and records nothing. */
-export function expectedPaths(folder: string, { out }: Pick<WatchOptions, 'out'>): WatchPaths {
-  return { folder: expectedPath(expandHome(folder)), out: out === undefined ? '' : expectedPath(expandHome(out)) };
+export function expectedPaths({ folder, out }: WatchOptions): WatchPaths {
+  return { folder: expectedPath(folder), out: out === undefined ? '' : expectedPath(out) };
 }
 
 /**

@@ -28,7 +28,8 @@ import { reporterFor } from './reporter.js';
 import type { Work } from './scan/due-files.js';
 import { LeftFiles, statusDirOf } from './scan/left-files.js';
 import { OutageCount } from './scan/outage-count.js';
-import { RETRY_MS, resolvePaths, type Setup, type WatchOptions } from './setup.js';
+import { RETRY_MS, resolvePaths, type Setup } from './setup.js';
+import type { WatchOptions } from './watch-options.js';
 
 /** How often a watch without work removes old spare copies. */
 const SWEEP_MS = 3_600_000;
@@ -41,15 +42,15 @@ const HELD = '/';
  * Runs a watch until it is stopped or, with `--once`, until it has processed all files.
  * @returns the exit code, which is 0, or under `--once` 130 after a stop and 1 if a file has failed in any run
  */
-export async function watch(folder: string, words: readonly string[], options: WatchOptions): Promise<number> {
-  const feed = feedOf(words, { ...options, wait: options.once });
+export async function watch(options: WatchOptions): Promise<number> {
+  const feed = feedOf(options);
   const reporter = reporterFor(options);
   watchParentPipe();
   if (options.attached === true) takeOwnerUmask();
-  const left = new LeftFiles(folder, feed, options, await statusDirOf(options));
+  const left = new LeftFiles(feed, options, await statusDirOf(options));
   await left.resume();
   const outage = new OutageCount(left);
-  const paths = await resolvePaths(folder, { feed, options, reporter }, async (expected, reason, isOutMissing) => {
+  const paths = await resolvePaths({ feed, options, reporter }, async (expected, reason, isOutMissing) => {
     await outage.update({ ...expected, feed, options, reporter }, new Set(), isOutMissing);
     left.publish(expected.folder, 0, { reason, isDiskFault: true });
   }).finally(() => outage.close());
@@ -152,7 +153,7 @@ class Watcher {
       const inWork = this.#jobs.size;
       const wasHeld = this.#isHeld();
       if (!wasHeld) this.#held = undefined;
-      const { ready, waiting, growing } = await this.#scan(wasHeld ? 0 : options.atOnce - inWork);
+      const { ready, waiting, growing } = await this.#scan(wasHeld ? 0 : options.at_once - inWork);
       // Check the mount, because the empty mount point of a removed memory card would look as if all files were done.
       if (needsMount && !mountPoints().includes(folder))
         throw new CommandError(ExitCode.unhealthy, `${folder} is no longer mounted`);

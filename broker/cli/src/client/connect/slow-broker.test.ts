@@ -89,7 +89,7 @@ it.each([
 
 it.each([{ preset: 'web-1080p' }, { task: 't' }])('a stopping watch with %o allows a reply 30 s', async (flags) => {
   const stopping = new AbortController();
-  const opening = feedOf([], { ...host, ...flags, out: 'out', attached: true, needsFfmpeg: false }).open(
+  const opening = feedOf({ ...host, ...flags, folder: 'in', out: 'out', attached: true, needsFfmpeg: false }).open(
     stopping.signal,
   );
   const unanswered = opening.then(ask);

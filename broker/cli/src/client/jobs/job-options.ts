@@ -69,7 +69,7 @@ export function jobName(name: string | undefined): string | undefined {
  * Returns the job's timeout, which defaults to the broker's maximum. The broker's own default of 30 s would end most
  * real work.
  */
-export function timeoutOf(client: BrokerClient, timeout: number | undefined): number {
+export function timeoutOf(client: BrokerClient, timeout: number | undefined, name = '--timeout'): number {
   const maxMs = client.terms.maxTimeoutMs ?? MAX_JOB_TIMEOUT_MS;
   if (timeout === undefined) return maxMs;
   const wanted = Math.min(timeout, MAX_JOB_TIMEOUT_MS_EXTENSION);
@@ -77,6 +77,6 @@ export function timeoutOf(client: BrokerClient, timeout: number | undefined): nu
   const limit = formatDuration(maxMs);
   throw new CommandError(
     ExitCode.usage,
-    `--timeout: this host allows at most ${limit}; see max_timeout_ms in [broker] args`,
+    `${name}: this host allows at most ${limit}; see max_timeout_ms in [broker] args`,
   );
 }

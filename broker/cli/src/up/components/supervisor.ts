@@ -9,7 +9,7 @@ import { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
 import { RETRY_FAULTS_VARIABLE } from '@reelhost/daemon/host/fault-retry';
 import { ownNode } from '@reelhost/daemon/platform/own-node';
-import type { PartPlan, PartView } from '../../config/part.js';
+import { environmentOf, type PartPlan, type PartView } from '../../config/part.js';
 import { isFolder } from '../../config/paths.js';
 import {
   beginPart,
@@ -337,7 +337,7 @@ export class Supervisor {
     const child = spawn(...commandOf(plan.isOurs ? { ...plan, file: ownNode() } : plan), {
       cwd: isFolderGone ? '/' : plan.workingDir,
       detached: true,
-      env: { ...plan.env, ...(part.socket && { TAY_SOCKET_PATH: part.socket }) },
+      env: { ...environmentOf(plan), ...(part.socket && { TAY_SOCKET_PATH: part.socket }) },
       // Standard input is a pipe so that the component notices when `up` is gone; see parent-pipe.ts. Standard output
       // and standard error go to the log.
       stdio: 'pipe',

@@ -3,7 +3,9 @@
  * (`--check`), so the CLI needs no copy of their rules.
  */
 import { programProblem } from '@reelhost/daemon/platform/programs';
+import { firstFault } from '@reelhost/daemon/tasks/settings';
 import type { PartPlan } from '../../config/part.js';
+import { type WatchSettings, watchFaults } from '../../config/watch-settings.js';
 import { fieldsOf, textOf } from '../../core/json-fields.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { runShort } from '../../short-program.js';
@@ -29,7 +31,7 @@ export async function checkParts(
   const until = performance.now() + beginWithinMs;
   // Check identical commands only once, such as those of several processes of one `[[executor]]` block.
   const kinds = new Map(
-    plans.map((plan) => [JSON.stringify([plan.file, plan.args, plan.workingDir, plan.env['PATH']]), plan]),
+    plans.map((plan) => [JSON.stringify([plan.file, plan.args, plan.settings, plan.workingDir, plan.env['PATH']]), plan]),
   );
   const refusals = new Map<PartPlan, Refusal | null>();
   const unchecked = kinds.values();
@@ -58,7 +60,8 @@ export async function requireStartable(
 }
 
 async function refusalOf(plan: PartPlan, isLate: boolean): Promise<Refusal | null> {
-  const reason = missingProgram(plan);
+  const fault = plan.kind === 'watch' ? firstFault(watchFaults(plan.settings as WatchSettings)) : undefined;
+  const reason = fault ?? missingProgram(plan);
   if (reason !== null) return { code: '', reason };
   if (!plan.isOurs) return null;
   return isLate

@@ -85,19 +85,20 @@ it('only a watch that encodes on a host without an ffmpeg table gets an executor
     expect(executors(keys)).toEqual(['executor ffmpeg,1,auto']);
 });
 
-it('a watched folder gets its flags, and its own command stays behind them', () => {
+it('a watched folder gets its table as one value, and no key as a flag', () => {
   const text = '[[watch]]\nfolder = "in"\nout = "/o"\n';
   const plan = planParts(checkConfig(`${text}command = ["-i", "{in}", "{out}.mkv"]`, places), 'info', {}).at(-1);
   expect(plan).toMatchObject({ name: 'watch in', kind: 'watch', vital: false });
-  expect(plan?.args.join(' ')).toMatch(/ --attached --out \/o --at-once 1 -- \/e\/in -i \{in\} \{out\}\.mkv$/);
+  expect(plan?.args.slice(-2)).toEqual(['--attached', '/e/in']);
+  expect(plan?.settings).toMatchObject({ folder: '/e/in', out: '/o', at_once: 1, command: ['-i', '{in}', '{out}.mkv'] });
   expect(() => checkConfig(text, places)).toThrow('watch[0]: give either preset or command');
   expect(() => checkConfig(`${text}preset = "web"`, places)).toThrow('watch[0].preset');
 });
 
-it('settle_sec is the --settle of a watch', () => {
+it('a watch gets its settle_sec', () => {
   const text = '[[watch]]\nfolder = "in"\nout = "/o"\npreset = "audio"\nsettle_sec = ';
   const plan = planParts(checkConfig(`${text}300`, places), 'info', {}).at(-1);
-  expect(plan?.args.join(' ')).toContain(' --settle 300s ');
+  expect(plan?.settings).toMatchObject({ settle_sec: 300 });
   for (const wrong of ['0', '-1', '"5m"'])
     expect(() => checkConfig(text + wrong, places)).toThrow('watch[0].settle_sec');
 });
@@ -105,7 +106,7 @@ it('settle_sec is the --settle of a watch', () => {
 it('exclude gives a watch its patterns, and refuses one that could never match', () => {
   const text = '[[watch]]\nfolder = "in"\nout = "/o"\npreset = "audio"\nexclude = ';
   const plan = planParts(checkConfig(`${text}["a,b", "-*"]`, places), 'info', {}).at(-1);
-  expect(plan?.args).toEqual(expect.arrayContaining(['--exclude=a,b', '--exclude=-*']));
+  expect(plan?.settings).toMatchObject({ exclude: ['a,b', '-*'] });
   for (const wrong of ['[""]', '["a/b"]', '"Extras"'])
     expect(() => checkConfig(text + wrong, places)).toThrow('watch[0].exclude');
 });
@@ -115,7 +116,7 @@ it('backup = false turns off the backups of a watch, and the replace of its task
   const isOff = (key: string) =>
     planParts(checkConfig(`${task}[[watch]]\nfolder = "in"\nout = "/o"\ntask = "t"\n${key}`, places), 'info', {})
       .at(-1)
-      ?.args.includes('--no-backup');
+      ?.settings.backup === false;
   expect(['backup = false', 'backup = true', ''].map(isOff)).toEqual([true, false, false]);
 });
 
@@ -131,6 +132,6 @@ it('the token_file of a watch or a task is on no command line, because it may be
   const text = `[[watch]]\nfolder = "/in"\nout = "/out"\npreset = "web-1080p"\n${keys}[[task]]\nname = "ocr"\n${keys}`;
   const parts = planParts(checkConfig(text, places), 'info', {});
   const namesWith = (field) =>
-    parts.filter((part) => JSON.stringify(part[field]).includes('pasted-secret')).map(({ name }) => name);
-  expect([namesWith('args'), namesWith('env')]).toEqual([[], ['task ocr', 'watch in']]);
+    parts.filter((part) => JSON.stringify(part[field] ?? '').includes('pasted-secret')).map(({ name }) => name);
+  expect([namesWith('args'), namesWith('settings')]).toEqual([[], ['task ocr', 'watch in']]);
 });

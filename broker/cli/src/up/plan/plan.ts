@@ -6,14 +6,12 @@ import { hostname } from 'node:os';
 import { basename, join } from 'node:path';
 import { HOST_FILES } from '@reelhost/daemon/host/host-files';
 import { LOGIN_SOCKET_VARIABLE } from '@reelhost/daemon/host/login-socket';
-import { TOKEN_FILE_VARIABLE } from '@reelhost/daemon/tasks/offers';
 import { COMMAND_FILE } from '../../command-file.js';
 import { bencherBridgeFlags } from '../../config/bencher-table.js';
 import type { UpConfig } from '../../config/config.js';
 import { modelFlags } from '../../config/model-table.js';
 import { PARENT_PIPE_VARIABLE } from '../../config/parent-pipe.js';
 import { defined, flag, type PartPlan, withOwnNames } from '../../config/part.js';
-import type { WatchConfig } from '../../config/work-tables.js';
 import { planExecutors } from './executor-plan.js';
 
 export type { PartPlan } from '../../config/part.js';
@@ -60,8 +58,8 @@ export function planParts(config: UpConfig, logLevel: string, env: NodeJS.Proces
       name: `watch ${basename(watch.folder)}`,
       kind: 'watch',
       folder: watch.folder,
-      env: { ...inherited, ...(watch.token_file !== undefined && { [TOKEN_FILE_VARIABLE]: watch.token_file }) },
-      args: [COMMAND_FILE, 'watch', ...socketFlags, '--state-dir', config.stateDir, '--attached', ...watchWords(watch)],
+      settings: watch,
+      args: [COMMAND_FILE, 'watch', ...socketFlags, '--state-dir', config.stateDir, '--attached', watch.folder],
       stopWithinMs: STOP_WITHIN_MS,
       vital: false,
       isOurs: false,
@@ -82,38 +80,6 @@ export function planParts(config: UpConfig, logLevel: string, env: NodeJS.Proces
     parts.push({ ...bridgePart('bencher', bencherBridgeFlags(bencher), bencher.drain_limit_sec), env: everything });
   }
   return withOwnNames(parts);
-}
-
-/**
- * Returns the arguments of `reelhost watch` for a `[[watch]]` table. If you add a key that selects files or identifies
- * the watch, also pass it on in watch/configured-watches.ts, which reads the tables for `--mark-done`.
- */
-function watchWords(watch: WatchConfig): string[] {
-  return [
-    ...flag('--out', watch.out),
-    ...flag('--at-once', watch.at_once),
-    ...flag('--settle', watch.settle_sec && `${watch.settle_sec}s`),
-    ...(watch.subfolders ? ['--subfolders'] : []),
-    ...(watch.backup ? [] : ['--no-backup']),
-    ...(watch.allow_damaged ? ['--allow-damaged'] : []),
-    ...(watch.exclusive ? ['--exclusive'] : []),
-    ...flag('--timeout', watch.timeout_sec && `${watch.timeout_sec}s`),
-    ...flag('--preset', watch.preset),
-    ...flag('--chunk', watch.chunk),
-    ...flag('--gateway', watch.gateway),
-    ...flag('--ca-file', watch.ca_file),
-    ...flag('--org', watch.org),
-    ...flag('--task', watch.task),
-    ...flag('--args', watch.args && JSON.stringify(watch.args)),
-    ...flag('--ext', watch.ext?.join(',')),
-    // A pattern may begin with a dash, so it is joined to its flag.
-    ...(watch.exclude ?? []).map((pattern) => `--exclude=${pattern}`),
-    ...flag('--priority', watch.priority),
-    ...Object.entries(watch.uses).flatMap(([name, count]) => flag('--uses', `${name}=${count}`)),
-    '--',
-    watch.folder,
-    ...(watch.command ?? []),
-  ];
 }
 
 function bridgeFlags(bridge: NonNullable<UpConfig['bridge']>): string[] {

@@ -13,7 +13,7 @@ const mount = () => execFileSync('mount', ['-t', 'tmpfs', 'tmpfs', nas()]);
 const unmount = () => spawnSync('umount', ['-l', nas()]);
 const optionsOf = (out) => ({ out, stateDir: join(dir, 'state') });
 const start = (out = nas('done'), folder = dir) =>
-  resolvePaths(folder, { feed: { key: 'audio' }, options: optionsOf(out) });
+  resolvePaths({ feed: { key: 'audio' }, options: { ...optionsOf(out), folder } });
 
 beforeEach(() => void mkdirSync(nas()));
 

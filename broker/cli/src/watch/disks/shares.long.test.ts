@@ -69,7 +69,7 @@ describe.runIf(requires('system-ffmpeg'))('a watch', () => {
   });
 
   it('refuses --allow-damaged for a task', async () => {
-    const refusal = { code: 2, err: expect.stringContaining('does not apply to --task') };
+    const refusal = { code: 2, err: expect.stringContaining('--allow-damaged does not apply to a task') };
     expect(await user.run('watch', '.', '--task', 't', '--allow-damaged')).toMatchObject(refusal);
   });
 

@@ -3,34 +3,27 @@
 import { basename, dirname, join } from 'node:path';
 import { makeFolder } from '@reelhost/daemon/fs/durable-names';
 import { unmountedReason } from '@reelhost/daemon/platform/mount-points';
-import { TOKEN_FILE_VARIABLE } from '@reelhost/daemon/tasks/offers';
+import { firstFault } from '@reelhost/daemon/tasks/settings';
 import { bytesOf, fitStem } from '@reelhost/media/internal';
 import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
 import { inspect } from '../../client/connect/connection.js';
-import { type HostChoice, openHost } from '../../client/host/local-host.js';
-import { type JobFlags, jobName, jobOptions, submitter } from '../../client/jobs/job-options.js';
-import { fillIn, findPreset, type PresetFlags, presetOrder } from '../../config/presets.js';
+import { openHost } from '../../client/host/local-host.js';
+import { type JobOptions, jobName, submitter, timeoutOf } from '../../client/jobs/job-options.js';
+import { fillIn, findPreset, presetOrder } from '../../config/presets.js';
 import { fieldsOf } from '../../core/json-fields.js';
 import { ExitCode, usage } from '../../exit-codes.js';
-import { type DistributionFlags, distributionOf } from '../../run/distribution.js';
-import { withoutProgram } from '../../run/run.js';
+import { distributionOf } from '../../run/distribution.js';
+import { asKey, watchFaults } from '../../config/watch-settings.js';
+import { ffmpegWords } from '../../core/ffmpeg-words.js';
+import { millisecondsOf, namerOf, type WatchOptions } from '../watch-options.js';
 import { submit } from '../../run/submit.js';
-import { parseArguments } from '../../submit/arguments.js';
 import { requireDemands } from '../../submit/job-demands.js';
 import { warnOfOtherValues } from '../../submit/job-variables.js';
 import { lookUpTask, openTaskHost, requireArguments } from '../../submit/task-host.js';
 import { printNotice } from '../../terminal/terminal.js';
 import { OutFolderError } from '../disks/disk-faults.js';
 import type { WatchedFile } from '../scan/folder.js';
-
-/** The flags of `watch` that say what to do with a file. */
-export interface FeedFlags extends PresetFlags, JobFlags, HostChoice, DistributionFlags {
-  readonly out?: string;
-  readonly task?: string;
-  readonly args?: string;
-  readonly backup?: boolean;
-}
 
 /** A completely written file, with the values that its job needs. */
 export interface Arrival {
@@ -69,49 +62,49 @@ export interface Feed {
 const PLACEHOLDER = /\{(in|out|name)\}/g;
 
 /**
- * Returns the `Feed` that submits each file's job: an ffmpeg job or, with `--task`, a job of that task.
- * @throws CommandError with the exit code `usage` if the flags or the command are invalid
+ * Returns the `Feed` that submits each file's job: an ffmpeg job, or a job of the watch's task.
+ * @throws CommandError with the exit code `usage` if the settings have a fault
  */
-export function feedOf(words: readonly string[], flags: FeedFlags): Feed {
-  if (flags.task === undefined) return ffmpegFeed(words, flags);
-  if (words.length > 0 || presetOrder(flags) !== undefined)
-    throw usage(`--task takes no preset or command; give its arguments as JSON: --args '{"file":"{in}"}'`);
-  if (flags.allowDamaged === true) throw usage('--allow-damaged does not apply to --task');
-  return taskFeed(flags.task, flags);
+export function feedOf(options: WatchOptions): Feed {
+  const fault = firstFault(watchFaults(options, namerOf(options)), namerOf(options));
+  if (fault !== undefined) throw usage(fault);
+  return options.task === undefined ? ffmpegFeed(options) : taskFeed(options.task, options);
 }
 
-function ffmpegFeed(words: readonly string[], flags: FeedFlags): Feed {
-  const template = templateOf(words, flags.preset);
-  const preset = presetOrder(flags);
-  const damage = preset === undefined && flags.allowDamaged === true && { allowDamaged: true };
-  const tokenFile = flags.gateway === undefined ? undefined : process.env[TOKEN_FILE_VARIABLE];
-  const distribution = distributionOf({ ...(tokenFile !== undefined && { tokenFile }), ...flags });
-  if (flags.args !== undefined) throw usage('--args needs --task NAME');
-  if (flags.out === undefined) throw usage('name the folder for the results: --out FOLDER');
+/** The timeout of a file's job, in milliseconds. @throws CommandError usage if the host allows none so long */
+export function jobTimeout(client: BrokerClient, options: WatchOptions): number {
+  return timeoutOf(client, millisecondsOf(options.timeout_sec), namerOf(options)('timeout_sec'));
+}
+
+function termsOf(client: BrokerClient, options: WatchOptions, name: string): JobOptions {
+  const { priority, uses = {}, exclusive } = options;
+  const needs = { uses: Object.keys(uses).length === 0 ? undefined : uses, exclusive: exclusive || undefined };
+  return { priority, ...needs, name: jobName(name), timeoutMs: jobTimeout(client, options) };
+}
+
+function ffmpegFeed(options: WatchOptions): Feed {
+  const { preset: presetName, command = [], allow_damaged: allowDamaged = false } = options;
+  const template = presetName === undefined ? ffmpegWords(command) : findPreset(presetName).argv;
+  const preset = presetName === undefined ? undefined : presetOrder({ preset: presetName, allowDamaged });
+  const damage = preset === undefined && allowDamaged && { allowDamaged };
+  const files = { tokenFile: options.token_file, caFile: options.ca_file };
+  // Marks need no token, because they send nothing.
+  const distribution = options.markDone === true ? {} : distributionOf({ ...options, ...files }, namerOf(options));
   return {
-    title: flags.preset ?? 'with your command',
-    key: flags.preset ?? template,
+    title: presetName ?? 'with your command',
+    key: presetName ?? template,
     template,
     overwrites: false,
     mayEdit: async () => false,
-    open: (signal) => openHost({ ...flags, signal, isWatch: true }, printNotice),
+    open: (signal) => openHost({ ...options, wait: options.once, signal, isWatch: true }, printNotice),
     async submit(client, { id, file: { path, mark, name }, out, outName, results, needsBackup, inherited }) {
       const argv = fillIn(template, path, join(out, fitOutName(outName, template)));
-      const keepsNothing = flags.backup === false;
+      const keepsNothing = options.backup === false;
       const found = { path, mark, results, needsBackup, keepsNothing, inherited, outFolder: out };
       const command = { argv, cwd: out, found, preset, ...damage, ...distribution };
-      return submit(client, command, id, { ...(await jobOptions(client, flags)), name: jobName(name) });
+      return submit(client, command, id, termsOf(client, options, name));
     },
   };
-}
-
-function templateOf(words: readonly string[], preset: string | undefined): readonly string[] {
-  const own = withoutProgram(words, 'reelhost watch FOLDER --task NAME');
-  if (preset !== undefined && own.length === 0) return findPreset(preset).argv;
-  const has = (placeholder: string): boolean => own.some((word) => word.includes(placeholder));
-  if (preset === undefined && has('{in}') && has('{out}')) return own;
-  const example = '-- -i {in} -c:v libx265 {out}.mkv';
-  throw usage(`give either --preset NAME (see: reelhost presets), --task NAME, or a command: ${example}`);
 }
 
 /** Shortens an encode's `{out}` so that the names of all its outputs fit into a file name. */
@@ -127,13 +120,11 @@ function longestSuffix(template: readonly string[]): string {
   return filled.reduce((longest, suffix) => (bytesOf(suffix) > bytesOf(longest) ? suffix : longest), '');
 }
 
-function taskFeed(task: string, flags: FeedFlags): Feed {
-  const args = parseArguments(
-    flags.args ?? (flags.out === undefined ? '{"file":"{in}"}' : '{"file":"{in}","out":"{out}"}'),
-  );
+function taskFeed(task: string, options: WatchOptions): Feed {
+  const args = raw(options.args ?? (options.out === undefined ? '{"file":"{in}"}' : '{"file":"{in}","out":"{out}"}'));
   const hasOut = args.text.includes('{out}');
-  if (!/\{(?:in|name)\}/.test(args.text)) throw usage(`--args must name the file: --args '{"file":"{in}"}'`);
-  if (hasOut && flags.out === undefined) throw usage('{out} needs --out FOLDER');
+  const named = namerOf(options);
+  const addUses = named === asKey ? (name: string): string => `add "${name}" to uses` : undefined;
   let isFirst = true;
   return {
     title: `task ${task}`,
@@ -142,15 +133,15 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
     overwrites: hasOut,
     mayEdit: (client) => mayEdit(client, task, fieldsOf(args.value())['out']),
     async open(signal) {
-      const client = await openTaskHost({ ...flags, signal, isWatch: true });
+      const client = await openTaskHost({ ...options, wait: options.once, signal, isWatch: true });
       if (!isFirst) return client;
       try {
         const facts = await lookUpTask(client, task);
         const { warning, isUnknown } = facts;
-        if (isUnknown && flags.attached !== true) throw usage(warning ?? '');
+        if (isUnknown && options.attached !== true) throw usage(warning ?? '');
         if (warning !== undefined) printNotice(`warning: ${warning}`);
-        requireArguments(task, facts, args, '--args: ');
-        await requireDemands(client, { task, uses: flags.uses }, facts.demands);
+        requireArguments(task, facts, args, `${named('args')}: `);
+        await requireDemands(client, { task, uses: options.uses }, facts.demands, {}, addUses);
         warnOfOtherValues(facts);
         isFirst = false;
         return client;
@@ -166,9 +157,8 @@ function taskFeed(task: string, flags: FeedFlags): Feed {
       const text = args.text.replace(PLACEHOLDER, (_, key: keyof typeof values) =>
         JSON.stringify(values[key]).slice(1, -1),
       );
-      const named = { ...(await jobOptions(client, flags)), name: jobName(file.name) };
-      const options = { ...named, ...submitter(out || undefined) };
-      return client.enqueue({ ...options, id, task, args: raw(text) });
+      const terms = { ...termsOf(client, options, file.name), ...submitter(out || undefined) };
+      return client.enqueue({ ...terms, id, task, args: raw(text) });
     },
   };
 }

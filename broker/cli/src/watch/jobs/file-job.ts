@@ -2,12 +2,12 @@
 import { type BrokerClient, BrokerError, type JobHandle } from '@reelhost/sdk';
 import { inspect } from '../../client/connect/connection.js';
 import { findEntries } from '../../client/jobs/history.js';
-import { timeoutOf } from '../../client/jobs/job-options.js';
 import { readSkippedSteps, type SkippedSteps } from '../../client/steps/step-replays.js';
 import { readSteps, readStepViews } from '../../client/steps/steps.js';
 import { jobIdOf } from '../records/identity.js';
 import type { Attempt } from './backlog.js';
-import type { Arrival, Feed } from './feed.js';
+import type { WatchOptions } from '../watch-options.js';
+import { type Arrival, type Feed, jobTimeout } from './feed.js';
 
 /** Finds an earlier job of the file that `reelhost retry` has queued again. Ignores failed and cancelled jobs. */
 export async function findRetried(
@@ -28,7 +28,7 @@ export async function findRetried(
 export async function continueSteps(
   client: BrokerClient,
   memo: Attempt,
-  timeout: number | undefined,
+  options: WatchOptions,
 ): Promise<{ readonly memo: Attempt; readonly skipped: SkippedSteps } | undefined> {
   const { firstAttempt = 0 } = memo;
   if (memo.attempt === firstAttempt) return undefined;
@@ -39,8 +39,8 @@ export async function continueSteps(
     // A retried job keeps its old timeout, within which a long step may never finish. So prefer a new job with a longer
     // timeout if the user has set one, or if the old job has timed out.
     const { data } = await inspect(client, 'job', { id: job.id });
-    const isTooShort = timeoutOf(client, timeout) > (data.timeout_ms ?? 0);
-    if (isTooShort && (timeout !== undefined || data.error?.type === 'timeout')) break;
+    const isTooShort = jobTimeout(client, options) > (data.timeout_ms ?? 0);
+    if (isTooShort && (options.timeout_sec !== undefined || data.error?.type === 'timeout')) break;
     if (await hasChangedStep(client, job.id)) break;
     const skipped = await readSkippedSteps(client, job.id);
     await client.retry(job.id);

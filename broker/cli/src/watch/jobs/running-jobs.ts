@@ -104,7 +104,7 @@ export class RunningJobs {
       const id = jobIdOf(memo.identity, memo.attempt);
       const outName = this.backlog.outNameOf(file);
       let retried = await findRetried(client, memo);
-      const continued = retried === undefined ? await continueSteps(client, memo, options.timeout) : undefined;
+      const continued = retried === undefined ? await continueSteps(client, memo, options) : undefined;
       if (continued !== undefined) {
         memo = continued.memo;
         this.backlog.returnTo(memo);

@@ -20,14 +20,15 @@ import { lockForMarks, type Release } from '../records/watch-lock.js';
 import { stateFilesOf, stateFolderOf } from '../records/watch-state.js';
 import { reporterFor, skippedText } from '../reporter.js';
 import { NEEDS_SUBFOLDERS, type Skipped, type WatchedFile } from '../scan/folder.js';
-import { expectedPaths, knowsResults, requireOwnOut, resolvePaths, type Setup, type WatchArguments } from '../setup.js';
+import { expectedPaths, knowsResults, requireOwnOut, resolvePaths, type Setup } from '../setup.js';
+import type { WatchOptions } from '../watch-options.js';
 import { EarlierRecords } from './earlier-records.js';
 import { type FindMissing, missingOutputs } from './encode-outputs.js';
 import { claimForMarks, longerResults, reserveForExcluded } from './marked-names.js';
 import { ResultNames } from './result-names.js';
 
 /** The flags that describe a watch. Without any of them, the folder's `[[watch]]` tables do. */
-const WATCH_FLAGS = ['out', 'preset', 'task', 'args', 'ext', 'exclude', 'subfolders'] as const;
+const WATCH_FLAGS = ['out', 'preset', 'command', 'task', 'args', 'ext', 'exclude', 'subfolders'] as const;
 
 const UNFINISHED_ELSEWHERE = "another watch's job for a file of this name, size and time has failed or is unfinished";
 const UNFINISHED_ALIKE = 'a job for a file of this name and size has failed or is unfinished';
@@ -56,21 +57,17 @@ interface Plan {
 }
 
 /** @throws CommandError */
-export async function markDone({
-  folder,
-  words,
-  options: { dryRun = false, ...flags },
-}: WatchArguments): Promise<number> {
+export async function markDone({ dryRun = false, ...flags }: WatchOptions): Promise<number> {
   // `--retry` is for the watch that follows. Here it would turn the records of failed jobs into unfinished ones.
   const options = { ...flags, retry: false, attached: false };
-  const isDescribed = words.length > 0 || WATCH_FLAGS.some((flag) => options[flag] !== undefined);
-  if (isDescribed && words.length === 0 && options.preset === undefined && options.task === undefined) {
+  const isDescribed = WATCH_FLAGS.some((flag) => options[flag] !== undefined);
+  if (isDescribed && (options.command ?? options.preset ?? options.task) === undefined) {
     const bare = 'only a bare "reelhost watch FOLDER --mark-done" uses the [[watch]] tables of the configuration';
     throw usage(`give either --preset NAME, --task NAME, or a command, as for the watch; ${bare}`);
   }
   const watches = isDescribed
-    ? [{ folder, words, options: await withConfiguredState(folder, options) }]
-    : await configuredWatches(folder, options);
+    ? [await withConfiguredState(options)]
+    : await configuredWatches(options);
   const setups: Setup[] = [];
   for (const each of watches) setups.push(await setupOf(each, dryRun));
   const locks = new Map<string, Release>();
@@ -91,11 +88,11 @@ export async function markDone({
   return ExitCode.done;
 }
 
-async function setupOf({ folder, words, options }: WatchArguments, isDryRun: boolean): Promise<Setup> {
-  const parts = { feed: feedOf(words, options), options, reporter: reporterFor(options) };
-  if (!isDryRun) return { ...parts, ...(await resolvePaths(folder, parts)) };
+async function setupOf(options: WatchOptions, isDryRun: boolean): Promise<Setup> {
+  const parts = { feed: feedOf(options), options, reporter: reporterFor(options) };
+  if (!isDryRun) return { ...parts, ...(await resolvePaths(parts)) };
   // A dry run must neither create the output folder nor record that the watched folder is missing.
-  const paths = expectedPaths(folder, options);
+  const paths = expectedPaths(options);
   if (!isFolder(paths.folder)) throw usage(`${paths.folder} is not a folder; create it first`);
   requireOwnOut(paths);
   return { ...parts, ...paths };

@@ -18,7 +18,7 @@ import type { WatchPaths } from '../disks/folder-presence.js';
 import { isEmptyFolder, mountPoints, unmountedText } from '../disks/out-mount.js';
 import type { Feed } from '../jobs/feed.js';
 import { digest } from '../records/identity.js';
-import type { WatchOptions } from '../setup.js';
+import type { WatchOptions } from '../watch-options.js';
 import type { Work } from './due-files.js';
 import { isRemote } from './folder.js';
 
@@ -61,16 +61,16 @@ export class LeftFiles {
   #returnsUntil: number | undefined;
   #published = '';
 
-  /** @param folder the watched folder as the user has named it */
   constructor(
-    folder: string,
     feed: Feed,
     private readonly options: WatchOptions,
     stateDir: string,
   ) {
-    const { attached, out, ext, exclude, subfolders } = options;
+    const { attached, folder, out, ext, exclude, subfolders } = options;
+    // The key is stored, so a default counts as an absent value.
+    const chosen = [folder, out, feed.key, ext, exclude?.length ? exclude : null, subfolders || null];
     this.#stateDir = stateDir;
-    this.#key = digest(attached === true ? [folder, out, feed.key, ext, exclude, subfolders] : crypto.randomUUID());
+    this.#key = digest(attached === true ? chosen : crypto.randomUUID());
     const stored = readWatchStatus(this.#stateDir, this.#key);
     this.#total = stored?.watch.left ?? 0;
     this.#mount = stored?.mount ?? null;
@@ -130,7 +130,7 @@ export class LeftFiles {
     const now = performance.now();
     const found = ended + others + ready.length + waiting;
     const isFresh = this.count === 0 || this.#returnsUntil === undefined;
-    this.#returnsUntil ??= now + (this.options.settle ?? 0) + RETURN_MS;
+    this.#returnsUntil ??= now + (this.options.settle_sec ?? 0) * 1_000 + RETURN_MS;
     // Once the files are counted again, their earlier jobs must not be subtracted as well.
     if (found > 0 || growing < this.#total) this.#earlierJobs.clear();
     if (found >= this.#total) this.#returnsUntil = 0;
