@@ -8,6 +8,7 @@ import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { readFailureOf, readOwnedSettings } from '@reelhost/daemon/fs/settings-file';
 import { nearest } from '@reelhost/daemon/nearest';
+import { SandboxKeys } from '@reelhost/daemon/tasks/task-keys';
 import { resolveSocketPath } from '@reelhost/sdk';
 import { parse, TomlError } from 'smol-toml';
 import type { z } from 'zod';
@@ -177,7 +178,7 @@ function describe(issue: z.core.$ZodIssue): string {
     .map((key, at) => (typeof key === 'number' ? `[${key}]` : `${at === 0 ? '' : '.'}${String(key)}`))
     .join('');
   if (issue.code === 'unrecognized_keys') {
-    const known = issue.path.at(-1) === 'sandbox' ? ['read'] : keysOf(issue.path[0]);
+    const known = issue.path.at(-1) === 'sandbox' ? SandboxKeys.keyof().options : keysOf(issue.path[0]);
     return issue.keys
       .map((key) => {
         const meant = nearest(key, known);

@@ -1,6 +1,7 @@
 /** Defines the `[model]` table, and derives the bridge's flags from it. The bridge validates the address. */
-import { unitsFault } from '@reelhost/protocol/internal';
+
 import { Argument } from '@reelhost/daemon/tasks/common-keys';
+import { unitsFault } from '@reelhost/protocol/internal';
 import { z } from 'zod';
 import { flag } from './part.js';
 import { type ResourceTable, usesProblem } from './resource-table.js';

@@ -1,3 +1,4 @@
+import { offerStates } from '@reelhost/daemon/tasks/offers';
 import { expect, test } from 'vitest';
 import { describeOffer } from '../status/offers.js';
 import { offersOf } from '../up/plan/executor-plan.js';
@@ -7,7 +8,7 @@ const places = { mode: 'user' as const, config: '/etc/r/config.toml', stateDir: 
 
 function offerWith(entry: string, { word = '{v}', more = 'sandbox = false' } = {}) {
   const task = `[[task]]\nname = "t"\ncommand = ["x", "${word}"]\nidempotent = true\noffer = true\n${more}\n`;
-  return offersOf(checkConfig(`${task}offer_args = { v = ${entry} }`, places))[0];
+  return offerStates(offersOf(checkConfig(`${task}offer_args = { v = ${entry} }`, places)), [])[0];
 }
 
 test.each([
@@ -23,7 +24,10 @@ test.each([
 
 test('keeps ranges and text out of args, whose values are lists in status --json', () => {
   const executor = '[[executor]]\nname = "own"\ncommand = ["x"]\noffer = ["t"]\n[executor.offer_args]\n';
-  const [offer] = offersOf(checkConfig(`${executor}a = [1]\nb.min = 1\nb.max = 2\nc = { max_length = 3 }`, places));
+  const [offer] = offerStates(
+    offersOf(checkConfig(`${executor}a = [1]\nb.min = 1\nb.max = 2\nc = { max_length = 3 }`, places)),
+    [],
+  );
   const { args, ranges, texts } = offer;
   expect([args, ranges, texts]).toEqual([
     { a: [1] },

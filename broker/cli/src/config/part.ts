@@ -28,7 +28,7 @@ export interface PartPlan {
   readonly vital: boolean;
   /** Whether the program is a reelhost daemon, which supports `--check`. False for a watch and an owner's executor. */
   readonly isOurs: boolean;
-  /** Set for a command task. One process serves all such components, each with its own arguments and environment. */
+  /** Set for a command task. One process serves all such components, each with its own settings and environment. */
   readonly isShared?: boolean;
   /** The tasks of a built-in executor, if they are known before it has run. */
   readonly knownTasks?: readonly string[] | undefined;

@@ -1,7 +1,6 @@
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/tasks/task-sandbox';
 import { afterAll, expect, test } from 'vitest';
 import { planExecutors } from '../up/plan/executor-plan.js';
 import { checkConfig } from './config.js';
@@ -22,7 +21,7 @@ const places = {
   socket: `${root}/run/s`,
 };
 const task = (keys: string) => `[[task]]\nname = "t"\ncommand = ["cat", "{file}"]\n${keys}\n`;
-const flagsOf = (keys: string) => planExecutors(checkConfig(task(keys), places), 'info', {})[0].args;
+const planOf = (keys: string) => planExecutors(checkConfig(task(keys), places), 'info', {})[0];
 
 test.each([
   [task('sandbox = { read = ["~"] }'), /task\[0\]\.sandbox\.read: .* contains the home/],
@@ -64,31 +63,32 @@ test.each([
   else check.not.toThrow();
 });
 
-test('a task without the keys, or with sandbox = false, may run anywhere and gets no further flag', () => {
-  expect(flagsOf('working_dir = "~"').join(' ')).not.toMatch(/--sandbox|--max-(?:memory|processes)/);
-  expect(flagsOf('sandbox = false\nworking_dir = "~"')).toEqual(flagsOf('working_dir = "~"'));
+test('a task without the keys, or with sandbox = false, may run anywhere and gets no sandbox and no limit', () => {
+  const { sandbox, max_memory_gib, max_processes } = planOf('working_dir = "~"').settings;
+  expect([sandbox, max_memory_gib, max_processes]).toEqual([undefined, undefined, undefined]);
+  expect(planOf('sandbox = false\nworking_dir = "~"')).toEqual(planOf('working_dir = "~"'));
 });
 
-test('the executor gets absolute paths, and the names of the variables without their values', () => {
-  const flags = flagsOf(
+test('the executor gets absolute paths and the names of the variables, whose values are on no command line', () => {
+  const { settings, args } = planOf(
     'sandbox = { read = ["~/models", "tools"] }\nenv = { A = "canary" }\npass_env = ["B"]\nallow_env = ["C"]',
   );
-  expect(JSON.parse(flags[flags.indexOf('--sandbox') + 1])).toMatchObject({
+  expect(settings.sandbox).toMatchObject({
     read: [`${homedir()}/models`, `${root}/config/tools`],
     variables: ['A', 'B', 'C'],
   });
-  expect(flags.join(' ')).not.toContain('canary');
+  expect(args.join(' ')).not.toContain('canary');
 });
 
 test('the files to hide are on no command line, because a token_file may be a pasted token', () => {
   const watch =
     '[[watch]]\nfolder = "/in"\nout = "/out"\npreset = "web-1080p"\ngateway = "https://gateway.example.com"';
   const text = `${watch}\ntoken_file = "canary"\n[[task]]\nname = "ocr"\ncommand = ["cat"]\nsandbox = true`;
-  const { args, env } = planExecutors(checkConfig(text, places), 'info', {}).find(({ name }) => name === 'task ocr');
-  expect(args.join(' ')).not.toContain('canary');
-  expect(JSON.parse(env[SECRET_FILES_VARIABLE])).toEqual(
-    expect.arrayContaining(['/etc/reelhost', `${root}/config/canary`]),
+  const { args, settings } = planExecutors(checkConfig(text, places), 'info', {}).find(
+    ({ name }) => name === 'task ocr',
   );
+  expect(args.join(' ')).not.toContain('canary');
+  expect(settings.sandbox.secrets).toEqual(expect.arrayContaining(['/etc/reelhost', `${root}/config/canary`]));
 });
 
 test('a host on demand also hides the keys of the tables that it does not serve', async () => {
@@ -100,8 +100,6 @@ test('a host on demand also hides the keys of the tables that it does not serve'
     'gateway = "https://gateway.example.com"\ntoken_file = "/keys/watch"',
   ];
   writeFileSync(places.config, tables.join('\n'), { mode: 0o600 });
-  const { env } = planExecutors(await readLocalConfig(places), 'info', {}).find(({ name }) => name === 'task t');
-  expect(JSON.parse(env[SECRET_FILES_VARIABLE])).toEqual(
-    expect.arrayContaining(['/keys/device', '/keys/runner', '/keys/watch']),
-  );
+  const { settings } = planExecutors(await readLocalConfig(places), 'info', {}).find(({ name }) => name === 'task t');
+  expect(settings.sandbox.secrets).toEqual(expect.arrayContaining(['/keys/device', '/keys/runner', '/keys/watch']));
 });

@@ -1,14 +1,13 @@
 /** Defines the tables that say what a host runs: executors, tasks, queued commands and watched folders. */
 
-import { commandTaskProblem } from '@reelhost/daemon/tasks/command-task';
-import { readStdinPlaceholder, STDIN_RULE } from '@reelhost/daemon/tasks/job-placeholders';
-import { TASK_STOP_SIGNALS } from '@reelhost/daemon/tasks/task-process';
+import { Argument, TimeoutSec, Uses } from '@reelhost/daemon/tasks/common-keys';
+import { OfferKeys } from '@reelhost/daemon/tasks/offer-keys';
+import { COMMAND_RULE, FleetTaskKeys, LaunchKeys, TaskKeys } from '@reelhost/daemon/tasks/task-keys';
+import { definitionFaults } from '@reelhost/daemon/tasks/task-settings';
 import { MAX_RETRIES } from '@reelhost/protocol';
-import { Argument, Gateway, TimeoutSec, Uses } from '@reelhost/daemon/tasks/common-keys';
 import { z } from 'zod';
-import { executorProblems, InputLimitKeys, Inputs, Labels, taskProblems } from './fleet-keys.js';
+import { executorProblems, taskProblems } from './fleet-keys.js';
 import { EXECUTOR_NAMES } from './handover.js';
-import { OfferArgs } from './offer-args.js';
 import {
   placeholderProblem,
   processVariableProblem,
@@ -21,16 +20,8 @@ import { type WatchConfig, WatchKeys } from './watch-table.js';
 
 const DAY_SEC = 86_400;
 
-
-const Variable = z.string().regex(/^[A-Za-z_][A-Za-z0-9_]*$/, 'is not a valid variable name');
-const Env = z.record(Variable, Argument);
-const COMMAND = 'must be a list of the program and its arguments, such as ["whisper", "{file}"]; there is no shell';
-
-const SANDBOX = 'must be true, false or a table such as { read = ["~/.cache/whisper"] }';
 const NO_SANDBOX =
   'an [[executor]] cannot be confined: through its socket it could queue an unconfined task and read the result; use a [[task]]';
-const MEMORY = 'must be a number of GiB above 0, such as 0.5';
-const STOP_SIGNAL = `must be one of "${TASK_STOP_SIGNALS.join('", "')}"`;
 const NO_STOP_SIGNAL = 'applies only to a [[task]]; an executor gets SIGTERM when its stop_sec begins';
 const OWN_CONCURRENCY =
   'an executor with a command sets its slots itself, as in Executor(max_concurrency=4); remove this key, or use count for more processes';
@@ -41,27 +32,15 @@ const STOP_SIGNAL_CONFLICTS = [
   ['offer', "a gateway's job starts afresh after an interruption"],
 ] as const;
 
-const Sandbox = z.union([z.boolean(), z.strictObject({ read: z.array(Argument.min(1)).default([]) })], SANDBOX);
-
 /** The keys that `[[executor]]` and `[[task]]` share. */
 const Process = z.object({
-  env: Env.default({}),
-  pass_env: z.array(z.string()).default([]),
-  working_dir: Argument.optional(),
+  ...LaunchKeys.shape,
   /** How long running jobs may go on after SIGTERM. */
   stop_sec: z.int().min(1).max(DAY_SEC).default(10),
   timeout_sec: TimeoutSec.optional(),
-  /** The memory limit for the whole process tree of a task's job, or of an executor. */
-  max_memory_gib: z
-    .number(MEMORY)
-    .positive(MEMORY)
-    .lt(2 ** 20, MEMORY)
-    .optional(),
   uses: Uses.default({}),
   exclusive: z.boolean().default(false),
   ignore_pause: z.boolean().default(false),
-  /** Overrides `[guest] priority`. */
-  cpu_priority: z.enum(['normal', 'low', 'lowest']).optional(),
 });
 
 export const Executor = z
@@ -88,14 +67,7 @@ export const Executor = z
     private_socket: z.boolean().optional(),
     /** The executor's tasks that the host's gateway may run. */
     offer: z.array(z.string(), 'must be a list of its tasks, such as ["transcribe"]').optional(),
-    offer_args: OfferArgs.optional(),
-    /** The arguments of the offered tasks whose values are paths. */
-    inputs: Inputs.optional(),
-    ...InputLimitKeys.shape,
-    /**
-     * Whether the gateway's jobs of the offered tasks count as idempotent, even if the executor does not declare that.
-     */
-    idempotent: z.boolean().optional(),
+    ...OfferKeys.shape,
     sandbox: z.never(NO_SANDBOX).optional(),
     stop_signal: z.never(NO_STOP_SIGNAL).optional(),
     ...Process.shape,
@@ -137,58 +109,26 @@ export const Executor = z
     refuse(context, ['name'], message);
   });
 
+/** A task's component receives `TaskKeys` or `FleetTaskKeys`. The host applies the other keys. */
 export const Task = z
   .strictObject({
-    name: z.string(),
-    /** The program and its arguments. Empty if `gateway` is set. */
-    command: z.array(Argument, COMMAND).min(1).default([]),
-    /** Values of the placeholders that a job omits. */
-    defaults: z.record(z.string(), z.unknown()).optional(),
-    concurrency: z.int().min(1).max(64).default(1),
-    max_stdout_bytes: z.int().min(0).max(524_288).optional(),
-    idempotent: z.boolean().optional(),
+    ...TaskKeys.shape,
+    ...FleetTaskKeys.shape,
+    ...OfferKeys.shape,
+    ...Process.shape,
     /** The default number of retries for a job that sets none. */
     retries: z.int().min(0).max(MAX_RETRIES).optional(),
-    stdin: z
-      .string(STDIN_RULE)
-      .refine((text) => readStdinPlaceholder(text) !== undefined, STDIN_RULE)
-      .optional(),
-    /** The variables that `submit --env` may set, beside those of `pass_env`. */
-    allow_env: z.array(Variable).default([]),
-    /** The arguments whose values are paths that the program reads. */
-    inputs: Inputs.optional(),
-    ...InputLimitKeys.shape,
-    outputs: z.array(Argument, 'must be an array of paths, such as ["{name}.txt"]').optional(),
-    /** Without this key the task runs unconfined, but is not offered, and `doctor` may suggest a sandbox. */
-    sandbox: Sandbox.optional(),
-    /** Whether an output from a sandbox or a fleet may replace a file. By default it may, with a warning. */
-    replace: z.boolean('must be true or false, without quotes').optional(),
-    /** The limit on a job's processes and threads. */
-    max_processes: z.int().min(1).max(4_194_304).optional(),
-    /** The signal that the program receives at the start of its `stop_sec` grace period. Its children do not get it. */
-    stop_signal: z.enum(TASK_STOP_SIGNALS, STOP_SIGNAL).optional(),
     /** Whether the host's gateway may run this task. */
     offer: z.boolean('must be true or false, without quotes').optional(),
-    offer_args: OfferArgs.optional(),
-    ...Gateway.shape,
-    /** Only a host with all these labels gets the task's jobs. */
-    labels: Labels.optional(),
-    /** The limit on the total size of the files that a job gets back from the fleet. */
-    max_output_bytes: z.int().min(1).optional(),
-    ...Process.shape,
   })
   .superRefine((block, context) => {
-    const { name, command, outputs, gateway } = block;
     for (const [key, message] of taskProblems(block)) refuse(context, [key], message);
     for (const [key, reason] of STOP_SIGNAL_CONFLICTS)
       if (block.stop_signal !== undefined && block[key])
         refuse(context, ['stop_signal'], `does not work with ${key}, because ${reason}; remove one of the two keys`);
-    if (gateway !== undefined) return;
-    if (block.replace === false && !block.sandbox)
-      refuse(context, ['replace'], 'needs sandbox or gateway, because an unconfined program writes its files itself');
-    if (command.length === 0) return refuse(context, ['command'], COMMAND);
-    const problem = commandTaskProblem(name, command, outputs);
-    if (problem !== undefined) refuse(context, [problem.key], problem.message);
+    if (block.gateway !== undefined) return;
+    if (block.command.length === 0) return refuse(context, ['command'], COMMAND_RULE);
+    for (const [key, message] of definitionFaults(block)) refuse(context, [key], message);
   });
 
 /** The `[commands]` table, which configures the jobs of `submit -- COMMAND`. */
@@ -200,8 +140,8 @@ export const Commands = z.strictObject({
 });
 
 export const Watch = WatchKeys.superRefine((watch, context) => {
-    for (const [key, message] of combinationFaults(watch)) refuse(context, key === '' ? [] : [key], message);
-  });
+  for (const [key, message] of combinationFaults(watch)) refuse(context, key === '' ? [] : [key], message);
+});
 
 export type ProcessConfig = z.infer<typeof Process>;
 export type ExecutorConfig = z.infer<typeof Executor>;

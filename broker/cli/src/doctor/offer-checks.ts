@@ -1,4 +1,5 @@
 import { type CheckResult, pass, warn } from '@reelhost/daemon/host/host-check';
+import { offeredArgsOf } from '@reelhost/daemon/tasks/offered-args';
 import { expectedExecutors } from '../client/health/part-troubles.js';
 import { withheldOffersOf, withheldOfferWarning } from '../client/health/withheld-offers.js';
 import type { UpConfig } from '../config/config.js';
@@ -25,7 +26,9 @@ export function checkOffers(config: UpConfig | undefined, host: HostStatus): Che
         host.offers.filter(({ task }) => task === offer.task),
         expectedExecutors(host.up, host.broker),
       );
-      return trouble ? warn('offer', trouble.message, trouble.fix) : pass('offer', describeOffer(offer));
+      return trouble
+        ? warn('offer', trouble.message, trouble.fix)
+        : pass('offer', describeOffer({ ...offer, ...offeredArgsOf(offer.offer_args) }));
     }),
     ...(config === undefined ? [] : checkCache(config)),
     ...stale.map((offer) =>

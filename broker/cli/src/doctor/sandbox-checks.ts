@@ -1,11 +1,9 @@
 /** Tests the sandbox of each task that has one, and suggests one where other people may choose a task's input. */
 import { type CheckResult, skip } from '@reelhost/daemon/host/host-check';
+import type { TaskSettings } from '@reelhost/daemon/tasks/task-settings';
 import type { UpConfig } from '../config/config.js';
 import type { TaskConfig } from '../config/work-tables.js';
 import { planExecutors } from '../up/plan/executor-plan.js';
-
-/** The number of arguments before the flags of a task's executor: the command's file, `executor` and `command`. */
-const LEADING_WORDS = 3;
 
 export async function checkTaskSandboxes(config: UpConfig | undefined): Promise<CheckResult[]> {
   if (config === undefined) return [];
@@ -20,7 +18,7 @@ export async function checkTaskSandboxes(config: UpConfig | undefined): Promise<
 async function trySandbox({ name }: TaskConfig, config: UpConfig): Promise<CheckResult | undefined> {
   const plan = planExecutors(config, config.log_level, process.env).find((part) => part.name === `task ${name}`);
   const { checkSandbox } = await import('@reelhost/executor-command/main');
-  return plan && checkSandbox(plan.args.slice(LEADING_WORDS), plan.env, plan.workingDir);
+  return plan && checkSandbox(plan.settings as TaskSettings, plan.env, plan.workingDir);
 }
 
 /**

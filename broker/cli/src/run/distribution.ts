@@ -48,7 +48,8 @@ export function distributionOf(flags: DistributionFlags, named = asFlag): Distri
       `${named('gateway')} needs a token, on one line: ${HOW_TO_JOIN}, or give ${named('token_file')} or set REELHOST_TOKEN`,
     );
   const caPath = caFile ?? stored.caFile;
-  const ca = caPath === undefined ? undefined : read(expandHome(caPath), named('ca_file')).match(CERTIFICATE)?.join('\n');
+  const ca =
+    caPath === undefined ? undefined : read(expandHome(caPath), named('ca_file')).match(CERTIFICATE)?.join('\n');
   if (caPath !== undefined && ca === undefined) throw usage(`${named('ca_file')}: ${caPath} has no PEM certificate`);
   // Store the token file's path in the order only if the job can open that file later. Otherwise pass the token itself,
   // because only this process can read a file such as `<(pass show gateway)`, and only once.

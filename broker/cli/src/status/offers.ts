@@ -1,5 +1,6 @@
 /** Reads and describes the tasks that a running host offers to its gateway. */
-import { describeRange, type OfferState } from '@reelhost/daemon/tasks/offers';
+import { describeRange } from '@reelhost/daemon/tasks/offered-args';
+import type { OfferState } from '@reelhost/daemon/tasks/offers';
 import { OFFERS_TASK } from '@reelhost/protocol/internal';
 import type { BrokerStatus } from '../client/health/broker-status.js';
 import { possibleServers } from '../client/health/part-tasks.js';

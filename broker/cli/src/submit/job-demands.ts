@@ -40,7 +40,8 @@ export async function requireDemands(
   ] as const) {
     if (demands === undefined) continue;
     let fault = dependencyCountFault(demands, after.length);
-    for (const name of demands.units) fault ??= await unitFault(client, task, name, Object.hasOwn(uses, name), addUses(name));
+    for (const name of demands.units)
+      fault ??= await unitFault(client, task, name, Object.hasOwn(uses, name), addUses(name));
     if (fault !== undefined) throw new CommandError(ExitCode.usage, `${who}: ${fault}`);
   }
 }

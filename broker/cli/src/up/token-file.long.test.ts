@@ -25,7 +25,9 @@ test('of a watch stays out of command lines, messages and the state directory, a
   mkdirSync(join(owner.dir, 'in'));
   owner.configure(`[[watch]]\nfolder = "${owner.dir}/in"\nout = "${owner.dir}/out"\npreset = "web-1080p"\n${GATEWAY}`);
   await owner.spawn('sh', '-c', `NODE_OPTIONS="$NODE_OPTIONS "'${argv.option}' exec reelhost up`).says('broker.ready');
-  await eventually(async () => expect((await owner.run('status')).out).toContain('of token_file cannot be read (ENOENT)'));
+  await eventually(async () =>
+    expect((await owner.run('status')).out).toContain('of token_file cannot be read (ENOENT)'),
+  );
   expect(argv.read()).toMatch(/ watch .*--attached/);
   const commands = [['status', '--json'], ['logs'], ['doctor'], ['restart', 'in']];
   const said = await Promise.all(commands.map((words) => owner.run(...words)));

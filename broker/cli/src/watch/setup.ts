@@ -71,8 +71,7 @@ export async function resolvePaths(
 
 /** @throws CommandError usage */
 export function requireOwnOut({ folder, out }: WatchPaths): void {
-  if (out !== '' && isSameFile(folder, out))
-    throw new CommandError(ExitCode.usage, OWN_OUT);
+  if (out !== '' && isSameFile(folder, out)) throw new CommandError(ExitCode.usage, OWN_OUT);
 }
 
 /** Returns the real paths of both folders, whether or not they exist. Creates and records nothing. */

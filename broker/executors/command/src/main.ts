@@ -8,8 +8,10 @@ import { NICENESS } from '@reelhost/daemon/platform/niceness';
 import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
 import { FLEET_FLAGS } from '@reelhost/daemon/tasks/offers';
 import { SHARED_FLAG } from '@reelhost/daemon/tasks/task-process';
+import type { TaskSettings } from '@reelhost/daemon/tasks/task-settings';
 import { runExecutor } from '@reelhost/session-ops/executor-shell';
-import { type Invocation, readInvocation, USAGE } from './task/options.js';
+import type { Invocation } from './task/invocation.js';
+import { readInvocation, USAGE } from './task/options.js';
 import { serveShared } from './task/shared-tasks.js';
 import { TaskProcess } from './task/task-process.js';
 
@@ -31,23 +33,23 @@ export async function run(argv: readonly string[]): Promise<number> {
   return runExecutor<Invocation>({
     ...program,
     read: () => readInvocation(argv, process.env),
-    logLevel: ({ options }) => options['log-level'],
+    logLevel: ({ settings }) => settings.log_level,
     serve: serveAlone,
   });
 }
 
 /** Runs the check of `reelhost doctor` for a task with a sandbox. */
 export async function checkSandbox(
-  argv: readonly string[],
+  settings: TaskSettings,
   env: Readonly<Record<string, string>>,
   cwd: string | undefined,
 ): Promise<CheckResult | undefined> {
-  return (await import('./task/host-checks.js')).checkSandbox(argv, env, cwd);
+  return (await import('./task/host-checks.js')).checkSandbox(settings, env, cwd);
 }
 
 async function serveAlone(invocation: Invocation, log: Logger): Promise<void> {
-  const { priority } = invocation.options;
-  if (priority !== undefined) setPriority(Math.max(getPriority(), NICENESS[priority]));
+  const { cpu_priority: priority = 'normal' } = invocation.settings;
+  if (priority !== 'normal') setPriority(Math.max(getPriority(), NICENESS[priority]));
   const tasks = new TaskProcess(log);
   const task = tasks.serve(invocation, process.env, log);
   const endSignals = onStopSignal(task.stop);

@@ -10,6 +10,9 @@ export interface Placeholder {
   readonly isPath: boolean;
 }
 
+/** The values of a task's `stop_signal`. */
+export const TASK_STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;
+
 /** The prefixes of built-in tasks and of the bridge's tasks. The name of a `[[task]]` must not start with one. */
 const RESERVED = /^(?:reelbolt|reelhost|bencher)\./;
 const MAX_NAME_BYTES = 255;

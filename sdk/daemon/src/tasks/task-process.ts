@@ -2,6 +2,7 @@
  * Defines the messages between `reelhost up` and the one process that serves all of its tasks, over Node's IPC channel.
  */
 import { SAVE_MS } from '@reelhost/protocol/internal';
+import type { TaskSettings } from './task-settings.js';
 
 /** The flag that makes `reelhost executor command` run as the shared process. */
 export const SHARED_FLAG = '--shared';
@@ -11,21 +12,17 @@ export const ORPHANED_GRACE_MS = 15_000;
 /** How long the shared process may outlive `up`: its jobs run on, save their work, and are reported. */
 export const ORPHANED_STOP_MS = ORPHANED_GRACE_MS + SAVE_MS + 5_000;
 
-/** The values of a task's `stop_signal`. */
-export const TASK_STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;
-
-/**
- * The message with which `up` tells the shared process to start serving one `[[task]]`. It carries the arguments,
- * environment and working directory that a separate process for that task would get.
- */
-export interface TaskStart {
+/** The message with which `up` tells the shared process to start serving one `[[task]]`. */
+export type TaskStart = {
   readonly type: 'start';
   readonly part: string;
-  /** The arguments of `reelhost executor command`. */
-  readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string>>;
   readonly cwd: string | undefined;
-}
+} & (
+  | { readonly settings: TaskSettings }
+  // An `up` of 0.16.0 sends the arguments of `reelhost executor command` instead.
+  | { readonly argv: readonly string[] }
+);
 
 /**
  * A message from `up` to the shared process. `stop` acts on one task as SIGTERM would: a second `stop` forces the

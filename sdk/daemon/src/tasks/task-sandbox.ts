@@ -3,14 +3,14 @@
  * visible in it. See docs/reference/task-sandbox.md.
  */
 
-/**
- * The environment variable in which `up` passes {@link TaskSandbox.secrets}, as a JSON array. An argument would be
- * unsafe: other users can read a command line, and a user may have pasted the token itself as a `token_file`.
- */
+import type { z } from 'zod';
+import type { SandboxKeys } from './task-keys.js';
+
+/** The environment variable in which an `up` of 0.16.0 passes {@link TaskSandbox.secrets}, as a JSON array. */
 export const SECRET_FILES_VARIABLE = 'REELHOST_UP_SECRET_FILES';
 
-/** All paths are absolute. */
-export interface TaskSandbox {
+/** The keys of a task's `sandbox` table, and what the host adds to them. All paths are absolute. */
+export interface TaskSandbox extends Partial<Omit<z.infer<typeof SandboxKeys>, 'read'>> {
   /** Further files and folders that a job may read. */
   readonly read: readonly string[];
   /** The names of the variables that the configuration gives to the task. */

@@ -11,14 +11,13 @@ import { niced } from '@reelhost/daemon/platform/nice';
 import { NICENESS } from '@reelhost/daemon/platform/niceness';
 import { ownNode } from '@reelhost/daemon/platform/own-node';
 import { SHARED_FLAG, type TaskNews, type TaskOrder } from '@reelhost/daemon/tasks/task-process';
+import type { TaskSettings } from '@reelhost/daemon/tasks/task-settings';
 import { COMMAND_FILE } from '../../command-file.js';
 import { PARENT_PIPE_VARIABLE } from '../../config/parent-pipe.js';
 import type { PartPlan } from '../../config/part.js';
 import type { PartExit } from '../../core/supervisor/supervision.js';
 import { isForExecutors } from '../plan/executor-plan.js';
 
-/** The leading arguments of every task that runs in the shared process. */
-const COMMAND = [COMMAND_FILE, 'executor', 'command'];
 /** These flags keep the process small, because each job forks it, and a fork takes longer with more memory. */
 const NODE_FLAGS = ['--max-semi-space-size=1'];
 
@@ -39,7 +38,7 @@ export class SharedProcess {
   constructor(plans: readonly PartPlan[], onTaskEnd: OnTaskEnd) {
     const [highest] = plans.filter(({ isShared }) => isShared).sort((a, b) => nicenessOf(a) - nicenessOf(b));
     const { cpuPriority = 'normal' } = highest ?? {};
-    const args = [...NODE_FLAGS, ...COMMAND, SHARED_FLAG];
+    const args = [...NODE_FLAGS, COMMAND_FILE, 'executor', 'command', SHARED_FLAG];
     const [file, argv] = cpuPriority === 'normal' ? [ownNode(), args] : niced(ownNode(), args, cpuPriority);
     this.#niceness = nicenessOf({ cpuPriority });
     // Pass only the common variables. A task's own variables are sent in its start message.
@@ -66,9 +65,9 @@ export class SharedProcess {
     );
   }
 
-  start({ name, args, env, workingDir }: PartPlan): void {
+  start({ name, settings, env, workingDir }: PartPlan): void {
     this.members.add(name);
-    this.#send({ type: 'start', part: name, argv: args.slice(COMMAND.length), env, cwd: workingDir });
+    this.#send({ type: 'start', part: name, settings: settings as TaskSettings, env, cwd: workingDir });
   }
 
   /** Stops one task, as SIGTERM would stop a separate process. */

@@ -10,8 +10,8 @@ import { ONLY_LOCAL_VARIABLE } from '@reelhost/daemon/encodes/local-run-task';
 import { RETRY_FAULTS_VARIABLE } from '@reelhost/daemon/host/fault-retry';
 import { socketBeside } from '@reelhost/daemon/host/login-socket';
 import { placeholdersOf } from '@reelhost/daemon/tasks/command-task';
-import { FLEET_FLAGS, type Offer, TOKEN_FILE_VARIABLE } from '@reelhost/daemon/tasks/offers';
-import { SECRET_FILES_VARIABLE } from '@reelhost/daemon/tasks/task-sandbox';
+import { OfferKeys } from '@reelhost/daemon/tasks/offer-keys';
+import { FLEET_FLAGS, type Offer } from '@reelhost/daemon/tasks/offers';
 import { MAX_SOCKET_PATH_BYTES } from '@reelhost/protocol';
 import { SAVE_MS } from '@reelhost/protocol/internal';
 import { withheldOffersOf } from '../../client/health/withheld-offers.js';
@@ -19,23 +19,19 @@ import { COMMAND_FILE } from '../../command-file.js';
 import { bencherExecutor } from '../../config/bencher-table.js';
 import type { UpConfig } from '../../config/config.js';
 import { digestOf } from '../../config/config-source.js';
-import { inputLimitsOf } from '../../config/fleet-keys.js';
 import { LEAVE_FOLDER_VARIABLE } from '../../config/handover.js';
-import { negativesOf, offeredArgsOf } from '../../config/offer-args.js';
 import { PARENT_PIPE_VARIABLE } from '../../config/parent-pipe.js';
 import { COMMAND_PARTS, defined, flag, OFFER_PARTS, type PartPlan, withOwnNames } from '../../config/part.js';
-import { sandboxOf } from '../../config/task-sandbox.js';
 import { Executor, type ExecutorConfig, type ProcessConfig, Task, type TaskConfig } from '../../config/work-tables.js';
 import { MEASURED_VARIABLE } from '../os/executor-memory.js';
 import { absoluteFlags, absoluteVariables } from './absolute-paths.js';
+import { fleetTaskSettingsOf, MAX_CONCURRENCY, taskSettingsOf, valuesOf } from './task-settings.js';
 import { watchEncoderOf } from './watch-encoder.js';
 
 /**
  * The time between the end of the grace period and the kill. An SDK needs up to 4 s to end its jobs and report them.
  */
 const KILL_MARGIN_MS = 5_000;
-/** The maximum number of jobs that a task can run at once. */
-const MAX_CONCURRENCY = 64;
 const FFMPEG_TASKS = ['reelbolt.video.compile.v1', 'reelbolt.video.analyze.extract.v1', LOCAL_RUN_TASK];
 
 /** The variables that every executor gets. */
@@ -82,7 +78,9 @@ export function planExecutors(config: UpConfig, logLevel: string, env: NodeJS.Pr
   const host = { config, logLevel, env };
   return [
     ...processesOf(config).map(({ block, name }) => planExecutor(block, name, host)),
-    ...config.task.map((block) => (block.gateway === undefined ? planTask : planSentTask)(block, host)),
+    ...config.task.map((block) =>
+      block.gateway === undefined ? planTask(block, host) : planSentTask(block, block.gateway, host),
+    ),
     // A host whose owner has never queued a command needs no tasks for that.
     ...(hasOrdersFolder(config.stateDir) ? planCommands(host) : []),
     ...planOffers(host),
@@ -117,11 +115,9 @@ export function offersOf(config: UpConfig): Offer[] {
   const offer = (task: string, executors: string[], block: TaskConfig | ExecutorConfig): Offer => ({
     task,
     executors,
-    ...offeredArgsOf(block.offer_args),
+    ...valuesOf(OfferKeys, block),
     ...(block.offer === true && { isCommand: true }),
     ...(block.offer === true && placeholdersOf(block.command).includes('file') && { needsFile: true }),
-    ...(block.inputs?.length && { inputs: block.inputs, inputLimits: inputLimitsOf(block) }),
-    isIdempotent: block.idempotent === true,
     ...(block.sandbox && { sandbox: true }),
   });
   const namesOf = (wanted: ExecutorConfig): string[] =>
@@ -140,7 +136,7 @@ export function offersOf(config: UpConfig): Offer[] {
  */
 function planOffers(host: Host): PartPlan[] {
   const { config } = host;
-  const offers = offersOf(config).flatMap((offer) => flag('--offer', JSON.stringify(offer)));
+  const offers = offersOf(config);
   if (offers.length === 0 || config.bridge?.enabled !== true) return [];
   const defaults = Task.parse({ name: 'any', command: ['any'] });
   const plan = (name: keyof typeof OFFER_PARTS, flags: readonly string[]): PartPlan => ({
@@ -148,9 +144,12 @@ function planOffers(host: Host): PartPlan[] {
     name,
     workingDir: '/',
   });
-  const server = plan('offers', offers);
+  const server = plan('offers', []);
   const rules = { ...server.rules, flushes_steps: true };
-  return [{ ...server, rules }, ...(hasFfmpeg(config) ? [] : [plan('transfers', transferFlags(config))])];
+  return [
+    { ...server, rules, settings: offers },
+    ...(hasFfmpeg(config) ? [] : [plan('transfers', transferFlags(config))]),
+  ];
 }
 
 /** Whether the built-in ffmpeg executor serves the host's gateway. */
@@ -158,30 +157,13 @@ export function hasFfmpeg({ executor }: UpConfig): boolean {
   return executor.some(({ name, command }) => name === 'ffmpeg' && command === undefined);
 }
 
-function planSentTask(block: TaskConfig, host: Host): PartPlan {
-  const isInPolicy = host.config.broker.enabled;
-  const flags = [
-    FLEET_FLAGS.send,
-    `--task=${block.name}`,
-    ...flag('--gateway', block.gateway),
-    ...flag('--ca-file', block.ca_file),
-    ...flag('--org', block.org),
-    ...flag('--labels', block.labels && JSON.stringify(block.labels)),
-    ...flag('--concurrency', isInPolicy ? MAX_CONCURRENCY : block.concurrency),
-    ...flag('--timeout-sec', block.timeout_sec),
-    ...flag('--max-output-bytes', block.max_output_bytes),
-    ...flag('--inputs', block.inputs && JSON.stringify(block.inputs)),
-    ...flag('--replace', block.replace?.toString()),
-    ...flag('--max-input-files', block.max_input_files),
-    ...flag('--max-input-bytes', block.max_input_bytes),
-    ...flag('--defaults', block.defaults && JSON.stringify(block.defaults)),
-  ];
-  const base = planFleetProcess(block, `task:${block.name}`, flags, host);
+function planSentTask(block: TaskConfig, gateway: string, host: Host): PartPlan {
+  const base = planFleetProcess(block, `task:${block.name}`, [FLEET_FLAGS.send], host);
   return {
     ...base,
-    rules: { ...base.rules, ...(isInPolicy && { max_concurrency: block.concurrency }) },
+    rules: { ...base.rules, ...(host.config.broker.enabled && { max_concurrency: block.concurrency }) },
     name: `task ${block.name}`,
-    env: { ...base.env, [TOKEN_FILE_VARIABLE]: block.token_file ?? '' },
+    settings: fleetTaskSettingsOf(block, gateway, host.config),
     workingDir: dirname((host.config.source ?? host.config).file),
   };
 }
@@ -314,49 +296,18 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
   // The end of the grace period brings another SIGTERM, which must not interrupt the save that the first one has begun.
   const stopSec = block.stop_signal === 'SIGTERM' ? Math.max(block.stop_sec, SAVE_MS / 1_000) : block.stop_sec;
   const base = planProcess({ ...block, stop_sec: stopSec }, `task:${block.name}`, host);
-  const sandbox = sandboxOf(block, host.config);
-  // Pass only the names of the variables with placeholders, because a value may hold a secret.
-  const filled = Object.keys(block.env).filter((name) => /\{(?:uses|after)\./.test(block.env[name] ?? ''));
-  // Put `concurrency` into the broker's policy, so that changing it needs no restart of the task. An external broker
-  // gets no policy, so the task then enforces the limit itself.
-  const isInPolicy = host.config.broker.enabled;
-  const negatives = negativesOf(block.offer_args);
   return {
     ...base,
     rules: {
       ...base.rules,
       cpu_priority: block.cpu_priority,
-      ...(isInPolicy && { max_concurrency: block.concurrency }),
+      ...(host.config.broker.enabled && { max_concurrency: block.concurrency }),
     },
     name: `task ${block.name}`,
     file: process.execPath,
-    args: [
-      ...builtIn('command', block, base.rules?.socket, host),
-      `--task=${block.name}`,
-      ...flag('--concurrency', isInPolicy ? MAX_CONCURRENCY : block.concurrency),
-      ...flag('--timeout-sec', block.timeout_sec),
-      ...flag('--working-dir', block.working_dir),
-      ...flag('--max-stdout-bytes', block.max_stdout_bytes),
-      ...flag('--idempotent', block.idempotent),
-      ...flag('--defaults', block.defaults && JSON.stringify(block.defaults)),
-      ...flag('--negatives', negatives && JSON.stringify(negatives)),
-      ...flag('--inputs', block.inputs?.join(',') || undefined),
-      ...flag('--outputs', block.outputs && JSON.stringify(block.outputs)),
-      ...flag('--stdin', block.stdin),
-      ...flag('--sandbox', sandbox && JSON.stringify({ ...sandbox, secrets: undefined })),
-      ...flag('--max-memory-gib', block.max_memory_gib),
-      ...flag('--replace', block.replace?.toString()),
-      ...flag('--max-processes', block.max_processes),
-      ...flag('--fill-env', filled.join(',') || undefined),
-      '--',
-      ...block.command,
-    ],
-    env: {
-      ...base.env,
-      [PARENT_PIPE_VARIABLE]: '1',
-      ...(block.stop_signal && { REELHOST_UP_STOP_SIGNAL: block.stop_signal }),
-      ...(sandbox && { [SECRET_FILES_VARIABLE]: JSON.stringify(sandbox.secrets) }),
-    },
+    args: [],
+    settings: taskSettingsOf(block, host.config, base.rules?.socket ?? host.config.socket, host.logLevel),
+    env: { ...base.env, [PARENT_PIPE_VARIABLE]: '1' },
     workingDir: dirname((host.config.source ?? host.config).file),
     isOurs: true,
     isShared: true,

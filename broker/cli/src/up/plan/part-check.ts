@@ -1,15 +1,14 @@
 /**
- * Checks whether each component could start, without starting it. Our programs check their own flags and files
- * (`--check`), so the CLI needs no copy of their rules.
+ * Checks whether each component could start, without starting it. Watches and tasks are checked in this process. Our
+ * other programs check their own flags and files (`--check`), so the CLI needs no copy of their rules.
  */
 import { programProblem } from '@reelhost/daemon/platform/programs';
-import { firstFault } from '@reelhost/daemon/tasks/settings';
-import type { PartPlan } from '../../config/part.js';
-import { type WatchSettings, watchFaults } from '../../config/watch-settings.js';
+import { environmentOf, type PartPlan } from '../../config/part.js';
 import { fieldsOf, textOf } from '../../core/json-fields.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { runShort } from '../../short-program.js';
 import { printNotice } from '../../terminal/terminal.js';
+import { settingsProblem } from './settings-check.js';
 
 const ANSWER_WITHIN_MS = 20_000;
 /** The number of parallel checks is limited, because each is a Node process. */
@@ -17,6 +16,10 @@ const CHECKS_AT_ONCE = 4;
 
 /** The {@link Refusal.code} of a program that has not answered. That says nothing about its flags and files. */
 export const UNANSWERED = 'check_timeout';
+const SILENT: Refusal = {
+  code: UNANSWERED,
+  reason: `not checked, because it gave no answer within ${ANSWER_WITHIN_MS / 1_000} s; the host may be busy`,
+};
 
 /**
  * Returns one sentence for each component that could not start.
@@ -31,7 +34,10 @@ export async function checkParts(
   const until = performance.now() + beginWithinMs;
   // Check identical commands only once, such as those of several processes of one `[[executor]]` block.
   const kinds = new Map(
-    plans.map((plan) => [JSON.stringify([plan.file, plan.args, plan.settings, plan.workingDir, plan.env['PATH']]), plan]),
+    plans.map((plan) => [
+      JSON.stringify([plan.file, plan.args, plan.settings, plan.workingDir, plan.env['PATH']]),
+      plan,
+    ]),
   );
   const refusals = new Map<PartPlan, Refusal | null>();
   const unchecked = kinds.values();
@@ -60,13 +66,20 @@ export async function requireStartable(
 }
 
 async function refusalOf(plan: PartPlan, isLate: boolean): Promise<Refusal | null> {
-  const fault = plan.kind === 'watch' ? firstFault(watchFaults(plan.settings as WatchSettings)) : undefined;
-  const reason = fault ?? missingProgram(plan);
-  if (reason !== null) return { code: '', reason };
+  const missing = missingProgram(plan);
+  if (missing !== null) return { code: '', reason: missing };
+  const late = { code: UNANSWERED, reason: 'not checked, because the other checks took too long' };
+  // A late check still finds the faults that need no disk.
+  const signal = isLate ? AbortSignal.abort() : AbortSignal.timeout(ANSWER_WITHIN_MS);
+  try {
+    const reason = await settingsProblem(plan, signal);
+    if (reason !== undefined) return reason === null ? null : { code: '', reason };
+  } catch (error) {
+    if (!signal.aborted) return { code: '', reason: (error as Error).message };
+    return isLate ? late : SILENT;
+  }
   if (!plan.isOurs) return null;
-  return isLate
-    ? { code: UNANSWERED, reason: 'not checked, because the other checks took too long' }
-    : askProgram(plan);
+  return isLate ? late : askProgram({ ...plan, env: environmentOf(plan) });
 }
 
 /** Why a program of ours cannot start. */
@@ -81,15 +94,13 @@ export async function askProgram(
   program: Pick<PartPlan, 'file' | 'args'> & { env: NodeJS.ProcessEnv; workingDir?: string | undefined },
 ): Promise<Refusal | null> {
   const { file, args, env, workingDir: cwd = '.' } = program;
-  // Insert `--check` before `--`, because the arguments after that are a task's own command.
-  const end = args.includes('--') ? args.indexOf('--') : args.length;
-  const checking = [...args.slice(0, end), '--check', ...args.slice(end)];
-  const { failure, stderr, timedOut } = await runShort(file, checking, { env, cwd, timeout: ANSWER_WITHIN_MS });
+  const { failure, stderr, timedOut } = await runShort(file, [...args, '--check'], {
+    env,
+    cwd,
+    timeout: ANSWER_WITHIN_MS,
+  });
   if (failure === undefined) return null;
-  if (timedOut === true) {
-    const reason = `not checked, because it gave no answer within ${ANSWER_WITHIN_MS / 1_000} s; the host may be busy`;
-    return { code: UNANSWERED, reason };
-  }
+  if (timedOut === true) return SILENT;
   const lines = stderr.trim().split('\n');
   const usage = lines[0]?.replace(/^(?:error|reelhost): /, '');
   return refusalIn(lines.at(-1) ?? '') ?? { code: '', reason: usage || failure };

@@ -90,7 +90,12 @@ it('a watched folder gets its table as one value, and no key as a flag', () => {
   const plan = planParts(checkConfig(`${text}command = ["-i", "{in}", "{out}.mkv"]`, places), 'info', {}).at(-1);
   expect(plan).toMatchObject({ name: 'watch in', kind: 'watch', vital: false });
   expect(plan?.args.slice(-2)).toEqual(['--attached', '/e/in']);
-  expect(plan?.settings).toMatchObject({ folder: '/e/in', out: '/o', at_once: 1, command: ['-i', '{in}', '{out}.mkv'] });
+  expect(plan?.settings).toMatchObject({
+    folder: '/e/in',
+    out: '/o',
+    at_once: 1,
+    command: ['-i', '{in}', '{out}.mkv'],
+  });
   expect(() => checkConfig(text, places)).toThrow('watch[0]: give either preset or command');
   expect(() => checkConfig(`${text}preset = "web"`, places)).toThrow('watch[0].preset');
 });
@@ -114,8 +119,7 @@ it('exclude gives a watch its patterns, and refuses one that could never match',
 it('backup = false turns off the backups of a watch, and the replace of its task does not', () => {
   const task = '[[task]]\nname = "t"\ncommand = ["cp", "{file}", "{out}"]\nsandbox = true\nreplace = true\n';
   const isOff = (key: string) =>
-    planParts(checkConfig(`${task}[[watch]]\nfolder = "in"\nout = "/o"\ntask = "t"\n${key}`, places), 'info', {})
-      .at(-1)
+    planParts(checkConfig(`${task}[[watch]]\nfolder = "in"\nout = "/o"\ntask = "t"\n${key}`, places), 'info', {}).at(-1)
       ?.settings.backup === false;
   expect(['backup = false', 'backup = true', ''].map(isOff)).toEqual([true, false, false]);
 });

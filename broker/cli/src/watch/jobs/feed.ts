@@ -11,12 +11,11 @@ import { inspect } from '../../client/connect/connection.js';
 import { openHost } from '../../client/host/local-host.js';
 import { type JobOptions, jobName, submitter, timeoutOf } from '../../client/jobs/job-options.js';
 import { fillIn, findPreset, presetOrder } from '../../config/presets.js';
+import { asKey, watchFaults } from '../../config/watch-settings.js';
+import { ffmpegWords } from '../../core/ffmpeg-words.js';
 import { fieldsOf } from '../../core/json-fields.js';
 import { ExitCode, usage } from '../../exit-codes.js';
 import { distributionOf } from '../../run/distribution.js';
-import { asKey, watchFaults } from '../../config/watch-settings.js';
-import { ffmpegWords } from '../../core/ffmpeg-words.js';
-import { millisecondsOf, namerOf, type WatchOptions } from '../watch-options.js';
 import { submit } from '../../run/submit.js';
 import { requireDemands } from '../../submit/job-demands.js';
 import { warnOfOtherValues } from '../../submit/job-variables.js';
@@ -24,6 +23,7 @@ import { lookUpTask, openTaskHost, requireArguments } from '../../submit/task-ho
 import { printNotice } from '../../terminal/terminal.js';
 import { OutFolderError } from '../disks/disk-faults.js';
 import type { WatchedFile } from '../scan/folder.js';
+import { millisecondsOf, namerOf, type WatchOptions } from '../watch-options.js';
 
 /** A completely written file, with the values that its job needs. */
 export interface Arrival {

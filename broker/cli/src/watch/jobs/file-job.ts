@@ -5,8 +5,8 @@ import { findEntries } from '../../client/jobs/history.js';
 import { readSkippedSteps, type SkippedSteps } from '../../client/steps/step-replays.js';
 import { readSteps, readStepViews } from '../../client/steps/steps.js';
 import { jobIdOf } from '../records/identity.js';
-import type { Attempt } from './backlog.js';
 import type { WatchOptions } from '../watch-options.js';
+import type { Attempt } from './backlog.js';
 import { type Arrival, type Feed, jobTimeout } from './feed.js';
 
 /** Finds an earlier job of the file that `reelhost retry` has queued again. Ignores failed and cancelled jobs. */

@@ -65,9 +65,7 @@ export async function markDone({ dryRun = false, ...flags }: WatchOptions): Prom
     const bare = 'only a bare "reelhost watch FOLDER --mark-done" uses the [[watch]] tables of the configuration';
     throw usage(`give either --preset NAME, --task NAME, or a command, as for the watch; ${bare}`);
   }
-  const watches = isDescribed
-    ? [await withConfiguredState(options)]
-    : await configuredWatches(options);
+  const watches = isDescribed ? [await withConfiguredState(options)] : await configuredWatches(options);
   const setups: Setup[] = [];
   for (const each of watches) setups.push(await setupOf(each, dryRun));
   const locks = new Map<string, Release>();

@@ -1,5 +1,5 @@
 /** Checks the number, the size and the paths of a job's inputs against their limits. */
-import type { InputLimits } from '@reelhost/daemon/tasks/offers';
+import type { InputLimits } from '@reelhost/daemon/tasks/offered-args';
 
 /**
  * The maximum length of an input's relative path. This limit and the next are low enough that the path still works on a

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { DEFAULT_INPUT_LIMITS } from '@reelhost/daemon/tasks/offers';
+import { DEFAULT_INPUT_LIMITS } from '@reelhost/daemon/tasks/offered-args';
 import { expect, onTestFinished, test } from 'vitest';
 import { scanInputs } from './input-scan.js';
 

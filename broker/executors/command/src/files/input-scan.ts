@@ -7,7 +7,7 @@ import type { BigIntStats } from 'node:fs';
 import { lstat, readdir, realpath } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { isSetAside } from '@reelhost/daemon/fs/file-replacement';
-import type { InputLimits } from '@reelhost/daemon/tasks/offers';
+import type { InputLimits } from '@reelhost/daemon/tasks/offered-args';
 import { isWithin } from '@reelhost/daemon/tasks/task-sandbox';
 import { TaskError } from '@reelhost/sdk';
 import { type EarlierOutputs, OUTPUT_RECORD } from './earlier-outputs.js';

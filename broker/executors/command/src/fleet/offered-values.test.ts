@@ -3,11 +3,11 @@ import { expect, test } from 'vitest';
 import { fillArguments, parseValues } from '../program/arguments.js';
 import { allowedValues } from './offered-values.js';
 
+const ranges = { frame: { min: -5, max: 1_000, isWhole: true }, mix: { min: 0, max: 1, isWhole: false } };
+const prose = { prompt: { maxLength: 20 }, name: { maxLength: 3, pattern: '[a-z😀]+' } };
 const offer = {
   task: 't',
-  args: { g: [0.5, 1], id: ['007', 7], on: [true] },
-  ranges: { frame: { min: -5, max: 1_000, isWhole: true }, mix: { min: 0, max: 1, isWhole: false } },
-  texts: { prompt: { maxLength: 20 }, name: { maxLength: 3, pattern: '[a-z😀]+' } },
+  offer_args: { g: [0.5, 1], id: ['007', 7], on: [true], ...ranges, ...prose },
   inputs: ['assets'],
 };
 const allowed = (name, value) => allowedValues(offer, { [name]: value })[name];
@@ -57,7 +57,7 @@ test.each([
 test('takes a number and its text exactly if it lies in the range', () => {
   const numbers = fc.oneof(fc.integer({ min: -20, max: 1_020 }), fc.double({ min: -2, max: 2, noNaN: true }));
   const property = fc.property(numbers, fc.boolean(), (number, isText) => {
-    for (const [name, { min, max, isWhole }] of Object.entries(offer.ranges)) {
+    for (const [name, { min, max, isWhole }] of Object.entries(ranges)) {
       const read = () => allowed(name, isText ? String(number) : number);
       if (number >= min && number <= max && !(isWhole && number % 1)) expect(read() === number).toBe(true);
       else expect(read).toThrow('does not allow');

@@ -1,11 +1,12 @@
 /** Checks a sender's values against this host's `offer_args`. See "Values" in docs/reference/fleet-tasks.md. */
 import {
   describeRange,
-  type Offer,
   type OfferedRange,
   type OfferedText,
   type OfferedValue,
-} from '@reelhost/daemon/tasks/offers';
+  offeredArgsOf,
+} from '@reelhost/daemon/tasks/offered-args';
+import type { Offer } from '@reelhost/daemon/tasks/offers';
 import { TaskError } from '@reelhost/sdk';
 import { matcherOf } from './text-pattern.js';
 
@@ -14,7 +15,7 @@ const DECIMAL = /^[+-]?(?:\d{1,40}(?:\.\d{0,40})?|\.\d{1,40})(?:e[+-]?\d{1,3})?$
 /** Matches control characters other than tabs and line ends, and unpaired surrogates. */
 const NOT_TEXT = /[^\P{Cc}\t\n\r]|\p{Cs}/u;
 
-type Allowed = Pick<Offer, 'task' | 'args' | 'ranges' | 'texts' | 'inputs'>;
+type Allowed = Pick<Offer, 'task' | 'offer_args' | 'inputs'>;
 
 /**
  * Validates the values, and returns what the task receives for each: the matching entry of the owner's list, the parsed
@@ -26,7 +27,8 @@ export function allowedValues(offer: Allowed, values: Readonly<Record<string, un
 }
 
 function allowedValue(offer: Allowed, name: string, value: unknown): OfferedValue {
-  const { task, args, ranges = {}, texts = {}, inputs = [] } = offer;
+  const { task, inputs = [] } = offer;
+  const { args, ranges = {}, texts = {} } = offeredArgsOf(offer.offer_args);
   const refuse = (problem: string): never => {
     throw new TaskError('invalid_args', `${task} ${problem}`);
   };

@@ -2,7 +2,9 @@
 
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { ownVersion } from '@reelhost/daemon/process/own-version';
+import { offeredArgsOf } from '@reelhost/daemon/tasks/offered-args';
 import { type Offer, offerStates } from '@reelhost/daemon/tasks/offers';
+import { type Fault, firstFault, takeSettings } from '@reelhost/daemon/tasks/settings';
 import { OFFERS_TASK, TASK_OP_PREFIX } from '@reelhost/protocol/internal';
 import { BrokerClient, createExecutor, type Executor, sessionTaskKey } from '@reelhost/sdk';
 import { runExecutor } from '@reelhost/session-ops/executor-shell';
@@ -18,6 +20,7 @@ import { type Opened, serveSessions } from '@reelhost/session-ops/serve';
 import { eventsTo } from '../task/task-process.js';
 import { BlockedTasks } from './blocked-tasks.js';
 import { runOffered } from './offered-run.js';
+import { OFFER_FLAG } from './previous-flags.js';
 import { JOB_TYPE } from './task-op.js';
 import { matcherOf } from './text-pattern.js';
 import { untilStopped } from './until-stopped.js';
@@ -29,35 +32,41 @@ import { untilStopped } from './until-stopped.js';
 const MAX_OPS = 64;
 
 const OPTIONS = {
-  offer: {
-    value: 'JSON',
-    help: 'an offered task; repeatable',
-    repeatable: true,
-    read: readOffer,
-  },
+  offer: OFFER_FLAG,
   socket: SESSION_OPTIONS.socket,
   'log-level': SESSION_OPTIONS['log-level'],
 } as const;
 type Options = OptionValues<typeof OPTIONS>;
 
-/** @throws UsageError */
-function readOffer(json: string): Offer {
-  const offer: Offer = JSON.parse(json);
-  for (const [name, { pattern }] of Object.entries(offer.texts ?? {})) {
+/** Finds each fault of an offer's settings that its table's schema leaves to the matcher of patterns. */
+function* offerFaults({ task, offer_args }: Offer): Generator<Fault> {
+  for (const [name, { pattern }] of Object.entries(offeredArgsOf(offer_args).texts ?? {})) {
     try {
       if (pattern !== undefined) matcherOf(pattern);
     } catch (error) {
-      throw new UsageError(`of ${offer.task} has an invalid offer_args.${name}.pattern: ${(error as Error).message}`);
+      yield [`offer_args.${name}.pattern`, `of ${task} is invalid: ${(error as Error).message}`];
     }
   }
-  return offer;
+}
+
+/** @throws UsageError */
+function read(argv: readonly string[]): Options | 'help' | 'check' {
+  const flags = readOptions(
+    OPTIONS,
+    argv.filter((word) => word !== '--check'),
+  );
+  if (typeof flags === 'string') return flags;
+  const offer = takeSettings<Offer[]>() ?? flags.offer;
+  const fault = firstFault(offer.flatMap((each) => [...offerFaults(each)]));
+  if (fault !== undefined) throw new UsageError(fault);
+  return argv.includes('--check') ? 'check' : { ...flags, offer };
 }
 
 export function serveOffers(argv: readonly string[]): Promise<number> {
   return runExecutor<Options>({
     name: 'offers',
     usage: describeOptions(OPTIONS),
-    read: () => readOptions(OPTIONS, argv),
+    read: () => read(argv),
     logLevel: (options) => options['log-level'],
     serve,
   });

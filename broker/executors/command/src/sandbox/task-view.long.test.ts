@@ -4,6 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect, test } from 'vitest';
 import { checkSandbox } from '../task/host-checks.js';
+import { settingsOfFlags } from '../task/options.js';
 import { makeDesk, SYSTEM_PATH, sh } from './task.test-kit.js';
 
 describe.runIf(requires('bubblewrap', 'python'))('a sandbox', { timeout: 120_000 }, () => {
@@ -33,7 +34,7 @@ describe.runIf(requires('bubblewrap', 'python'))('a sandbox', { timeout: 120_000
     desk.write('.fonts.conf', '<dir>~/design</dir>');
     const env = { HOME: desk.home, PATH: `${desk.path('bin')}:${desk.path('data/bin')}:/gone:${SYSTEM_PATH}` };
     const argv = ['--task', 't', '--sandbox', JSON.stringify({ places: { home: desk.home } }), '--', 'tool'];
-    expect((await checkSandbox(argv, env, undefined)).message.split('; ')).toEqual([
+    expect((await checkSandbox(settingsOfFlags(argv, env), env, undefined)).message.split('; ')).toEqual([
       'task t runs in bubblewrap',
       'it also sees ~/data/{bin,lib}, ~/.fonts.conf',
       'hidden folders of PATH: ~/bin',

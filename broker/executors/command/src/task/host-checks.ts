@@ -1,28 +1,30 @@
 /** Checks a sandboxed task for `reelhost doctor`. It builds the task's real sandbox, but does not start its program. */
 import { type CheckResult, fail, pass } from '@reelhost/daemon/host/host-check';
 import { runScript } from '@reelhost/daemon/platform/fixed-script';
+import { firstFault } from '@reelhost/daemon/tasks/settings';
+import { type TaskSettings, taskFaults } from '@reelhost/daemon/tasks/task-settings';
 import { runChild } from '@reelhost/session-ops/process/child';
 import { ownerMarker } from '@reelhost/session-ops/process/marker';
 import { NO_FILES } from '../files/job-files.js';
 import { JobSandbox } from '../sandbox/job-sandbox.js';
 import { findMechanism, SandboxUnavailable } from '../sandbox/mechanism.js';
-import { readInvocation } from './options.js';
+import { invocationOf } from './invocation.js';
 
 const CODE = 'task_sandbox';
 const TIMEOUT_MS = 20_000;
 
 /**
- * Checks that the task's sandbox can be built. `argv`, `env` and `cwd` are those of the task's executor. Returns
- * undefined if the task has no sandbox, or its flags are invalid.
+ * Checks that the task's sandbox can be built. `env` and `cwd` are those of the task's executor. Returns
+ * undefined if the task has no sandbox, or its settings have a fault.
  */
 export async function checkSandbox(
-  argv: readonly string[],
+  settings: TaskSettings,
   env: Readonly<Record<string, string>>,
   cwd: string | undefined,
 ): Promise<CheckResult | undefined> {
-  const invocation = await (async () => readInvocation(argv, env, cwd))().catch(() => 'check' as const);
-  if (typeof invocation === 'string') return undefined;
-  const { name, task } = invocation;
+  if (firstFault(taskFaults(settings)) !== undefined) return undefined;
+  const { name } = settings;
+  const { task } = invocationOf(settings, env, cwd);
   if (task.sandbox === undefined || task.limits === undefined) return undefined;
   const launch = { cwd: '/', env, outputs: undefined, files: NO_FILES };
   const confined = { ...task, sandbox: task.sandbox };

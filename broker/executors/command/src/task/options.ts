@@ -1,16 +1,15 @@
-/** Reads the command line of the command executor. `reelhost up` builds it from a `[[task]]` block. */
+/** Reads the flags of `reelhost executor command` into the settings that a `[[task]]` would have. A new key needs no flag. */
 import { homedir } from 'node:os';
 import { isAbsolute, resolve } from 'node:path';
-import { isCommandTask } from '@reelhost/daemon/commands/command-order';
 import { programProblem } from '@reelhost/daemon/platform/programs';
-import { commandTaskProblem, placeholdersOf } from '@reelhost/daemon/tasks/command-task';
-import { type AfterPlaceholder, readStdinPlaceholder, STDIN_RULE } from '@reelhost/daemon/tasks/job-placeholders';
+import { TASK_STOP_SIGNALS } from '@reelhost/daemon/tasks/command-task';
+import { readStdinPlaceholder, STDIN_RULE } from '@reelhost/daemon/tasks/job-placeholders';
 import { SECRET_FILES_VARIABLE, type TaskSandbox } from '@reelhost/daemon/tasks/task-sandbox';
+import type { TaskSettings } from '@reelhost/daemon/tasks/task-settings';
 import {
   anyText,
   describeOptions,
   type OptionTable,
-  type OptionValues,
   oneOf,
   readOptions,
   SESSION_OPTIONS,
@@ -18,8 +17,7 @@ import {
   wholeNumber,
 } from '@reelhost/session-ops/options';
 import { type Negatives, parseValues, type Values } from '../program/arguments.js';
-import { limitsOf } from '../program/job-limits.js';
-import type { CommandTask } from './command-task.js';
+import { DEFAULT_STDOUT_BYTES, type Invocation, invocationOf } from './invocation.js';
 
 /** The maximum size of the standard output in a job's result. This much fits even if JSON escapes every byte. */
 const MAX_STDOUT_BYTES = 524_288;
@@ -30,12 +28,6 @@ const MAX_TIMEOUT_SEC = 3_153_600_000;
 /** The maximum number of processes that Linux allows. */
 const MAX_PROCESSES = 4_194_304;
 
-export const REPLACE_OPTION = {
-  value: 'BOOLEAN',
-  help: 'whether a delivered output may replace a file (default: yes, with a warning)',
-  read: (text: string): boolean => oneOf('true', 'false')(text) === 'true',
-} as const;
-
 const OPTIONS = {
   task: { value: 'NAME', help: 'the name of the task', read: anyText },
   concurrency: { value: 'N', help: 'jobs at a time', initial: '1', read: wholeNumber(1, 64) },
@@ -44,14 +36,14 @@ const OPTIONS = {
   'max-stdout-bytes': {
     value: 'N',
     help: 'standard output kept in the result',
-    initial: '65536',
+    initial: String(DEFAULT_STDOUT_BYTES),
     read: wholeNumber(0, MAX_STDOUT_BYTES),
   },
   idempotent: {
     value: 'BOOLEAN',
     help: 'whether a job may run again after a crash',
     initial: 'false',
-    read: oneOf('true', 'false'),
+    read: readBoolean,
   },
   defaults: { value: 'JSON', help: 'values for placeholders that a job omits', initial: '{}', read: readDefaults },
   negatives: {
@@ -72,7 +64,11 @@ const OPTIONS = {
     help: 'confine the program: true, or {"read": [absolute paths], "variables": [names]}',
     read: readSandbox,
   },
-  replace: REPLACE_OPTION,
+  replace: {
+    value: 'BOOLEAN',
+    help: 'whether a delivered output may replace a file (default: yes, with a warning)',
+    read: readBoolean,
+  },
   'max-memory-gib': { value: 'N', help: "limit for the memory of a job's processes", read: positiveNumber },
   'max-processes': { value: 'N', help: "limit for a job's processes and threads", read: wholeNumber(1, MAX_PROCESSES) },
   priority: { value: 'P', help: 'CPU priority of the program: low, lowest', read: SESSION_OPTIONS.priority.read },
@@ -87,74 +83,53 @@ Serves a program as a task. {name} in an argument is replaced by that field of t
 
 ${describeOptions(OPTIONS)}`;
 
-export interface Invocation {
-  readonly name: string;
-  readonly task: CommandTask;
-  readonly options: OptionValues<typeof OPTIONS>;
-}
-
-/** @param env the task's environment @param from the folder in which the task starts @throws UsageError */
-export function readInvocation(
-  argv: readonly string[],
-  env: NodeJS.ProcessEnv,
-  from?: string,
-): Invocation | 'help' | 'check' {
-  const end = argv.includes('--') ? argv.indexOf('--') : argv.length;
-  const flags = argv.slice(0, end);
-  const command = argv.slice(end + 1);
-  const options = readOptions(
-    OPTIONS,
-    flags.filter((flag) => flag !== '--check'),
-  );
-  if (typeof options === 'string') return 'help';
-  const { task: name = '', defaults, 'timeout-sec': timeoutSec, 'working-dir': folder } = options;
-  // The task for queued commands has no command of its own, because each of its jobs brings one.
-  const isOrdered = isCommandTask(name) && command.length === 0;
-  const problem = isOrdered ? undefined : commandTaskProblem(name, command, options.outputs);
-  if (problem !== undefined) throw new UsageError(`the task's ${problem.key} ${problem.message}`);
-  const stray = Object.keys(defaults).find((key) => !placeholdersOf(command).includes(key));
-  if (stray !== undefined) throw new UsageError(`defaults has "${stray}", but the command has no {${stray}}`);
-  const [program = '', ...templates] = command;
-  const workingDir = folder === undefined ? undefined : resolve(folder);
-  const ofHost = { home: homedir(), state: options['state-dir'], socket: options.socket };
-  const sandbox = options.sandbox && {
-    ...options.sandbox,
-    places: options.sandbox.places ?? ofHost,
-    secrets: JSON.parse(env[SECRET_FILES_VARIABLE] ?? '[]') as string[],
-  };
-  if (isOrdered && sandbox !== undefined) throw new UsageError('--sandbox needs a command');
-  if (options.replace === false && sandbox === undefined) throw new UsageError('--replace false needs --sandbox');
-  const task: CommandTask = {
-    program: locate(program, env['HOME'] || homedir(), workingDir ?? from),
-    templates,
-    defaults,
-    negatives: options.negatives,
-    workingDir,
-    startDir: from ?? process.cwd(),
-    maxTimeoutMs: timeoutSec === undefined ? undefined : timeoutSec * 1_000,
-    maxStdoutBytes: options['max-stdout-bytes'],
-    idempotent: options.idempotent === 'true',
-    inputs: options.inputs?.split(',') ?? [],
-    outputs: options.outputs,
-    variables: Object.fromEntries(options['fill-env']?.split(',').map((key) => [key, env[key] ?? '']) ?? []),
-    stdin: options.stdin,
-    sandbox,
-    replace: options.replace,
-    limits: limitsOf(options['max-memory-gib'], options['max-processes'], sandbox !== undefined),
-  };
-  if (!flags.includes('--check')) return { name, task, options };
-  const fault = isOrdered ? null : programProblem(task.program, env['PATH'], workingDir);
+/** @param env the task's environment @throws UsageError */
+export function readInvocation(argv: readonly string[], env: NodeJS.ProcessEnv): Invocation | 'help' | 'check' {
+  const settings = settingsOfFlags(argv, env);
+  if (settings === 'help') return settings;
+  const invocation = invocationOf(settings, env, undefined, (key) => `the task's ${key}`);
+  if (!argv.slice(0, endOfFlags(argv)).includes('--check')) return invocation;
+  const { program, workingDir } = invocation.task;
+  const fault = program === '' ? null : programProblem(program, env['PATH'], workingDir);
   if (fault !== null) throw new UsageError(fault);
   return 'check';
 }
 
-/**
- * Makes the program's path absolute, so that the submitter's directory never decides which program runs. A name without
- * a slash is returned unchanged.
- */
-function locate(program: string, home: string, workingDir = '.'): string {
-  if (program.startsWith('~/')) return resolve(home, program.slice(2));
-  return program.includes('/') ? resolve(workingDir, program) : program;
+/** @throws UsageError */
+export function settingsOfFlags(argv: readonly string[], env: NodeJS.ProcessEnv): TaskSettings | 'help' {
+  const end = endOfFlags(argv);
+  const flags = readOptions(
+    OPTIONS,
+    argv.slice(0, end).filter((flag) => flag !== '--check'),
+  );
+  if (typeof flags === 'string') return 'help';
+  const { task: name = '', concurrency, idempotent, defaults, negatives, outputs, stdin, replace, socket } = flags;
+  const places = flags.sandbox?.places ?? { home: homedir(), state: flags['state-dir'], socket };
+  return {
+    ...{ name, concurrency, idempotent, defaults, negatives, outputs, stdin, replace, socket },
+    command: argv.slice(end + 1),
+    timeout_sec: flags['timeout-sec'],
+    working_dir: flags['working-dir'] === undefined ? undefined : resolve(flags['working-dir']),
+    max_stdout_bytes: flags['max-stdout-bytes'],
+    inputs: flags.inputs?.split(','),
+    env: Object.fromEntries(flags['fill-env']?.split(',').map((key) => [key, env[key] ?? '']) ?? []),
+    sandbox: flags.sandbox && { ...flags.sandbox, places, secrets: JSON.parse(env[SECRET_FILES_VARIABLE] ?? '[]') },
+    max_memory_gib: flags['max-memory-gib'],
+    max_processes: flags['max-processes'],
+    cpu_priority: flags.priority,
+    // An `up` of 0.16.0 passes this key in a variable.
+    stop_signal: TASK_STOP_SIGNALS.find((each) => each === env['REELHOST_UP_STOP_SIGNAL']),
+    state_dir: flags['state-dir'],
+    log_level: flags['log-level'],
+  };
+}
+
+function endOfFlags(argv: readonly string[]): number {
+  return argv.includes('--') ? argv.indexOf('--') : argv.length;
+}
+
+function readBoolean(text: string): boolean {
+  return oneOf('true', 'false')(text) === 'true';
 }
 
 function readNegatives(json: string): Negatives {
@@ -172,8 +147,8 @@ function readOutputs(json: string): string[] {
 }
 
 /**
- * Reads the JSON value of `--sandbox`: the task's settings, and the host's own paths (`places`), which `reelhost up`
- * adds.
+ * Reads the JSON value of `--sandbox`: the task's settings, and the host's own paths (`places`), which an `up` of
+ * 0.16.0 adds.
  */
 function readSandbox(json: string): Pick<TaskSandbox, 'read' | 'variables'> & Partial<TaskSandbox> {
   const isObject = json.trimStart().startsWith('{');
@@ -190,14 +165,12 @@ function positiveNumber(text: string): number {
   throw new UsageError('must be a number above 0, such as 0.5');
 }
 
-function readStdin(text: string): AfterPlaceholder {
-  const placeholder = readStdinPlaceholder(text);
-  if (placeholder === undefined) throw new UsageError(STDIN_RULE);
-  return placeholder;
+function readStdin(text: string): string {
+  if (readStdinPlaceholder(text) === undefined) throw new UsageError(STDIN_RULE);
+  return text;
 }
 
 function readDefaults(json: string): Values {
-  const values = json.trimStart().startsWith('{') ? parseValues(json) : undefined;
-  if (values !== undefined && Object.values(values).every((value) => typeof value !== 'object')) return values;
+  if (json.trimStart().startsWith('{')) return parseValues(json);
   throw new UsageError('must be an object of strings, numbers and booleans');
 }

@@ -7,7 +7,8 @@ import { ExitCode } from '@reelhost/daemon/process/exit-codes';
 import { onStopSignal } from '@reelhost/daemon/process/stop-signals';
 import { ORPHANED_GRACE_MS, type TaskNews, type TaskOrder, type TaskStart } from '@reelhost/daemon/tasks/task-process';
 import { UsageError } from '@reelhost/session-ops/options';
-import { readInvocation } from './options.js';
+import { invocationOf } from './invocation.js';
+import { settingsOfFlags } from './options.js';
 import { type ServedTask, TaskProcess } from './task-process.js';
 
 export async function serveShared(log: Logger): Promise<void> {
@@ -15,11 +16,13 @@ export async function serveShared(log: Logger): Promise<void> {
   const served = new Map<string, ServedTask>();
   let isClosing = false;
 
-  async function serve({ part, argv, env, cwd }: TaskStart): Promise<number> {
+  async function serve(start: TaskStart): Promise<number> {
+    const { part, env } = start;
     try {
-      const invocation = readInvocation(argv, env, enter(cwd));
-      if (typeof invocation === 'string') throw new UsageError(`a task cannot be started with --${invocation}`);
-      const task = tasks.serve(invocation, env, log.child({ part }, { level: invocation.options['log-level'] }));
+      const settings = 'settings' in start ? start.settings : settingsOfFlags(start.argv, env);
+      if (settings === 'help') throw new UsageError('a task cannot be started with --help');
+      const invocation = invocationOf(settings, env, enter(start.cwd));
+      const task = tasks.serve(invocation, env, log.child({ part }, { level: settings.log_level }));
       served.set(part, task);
       await task.finished;
       return ExitCode.done;
@@ -60,7 +63,7 @@ export async function serveShared(log: Logger): Promise<void> {
 }
 
 /**
- * Changes into a task's directory. Rely on that only while reading the task's flags, because the next task may change
+ * Changes into a task's directory. Rely on that only while reading the task's settings, because the next task may change
  * the directory again.
  * @returns the directory's real path, or `cwd` if it is missing
  */

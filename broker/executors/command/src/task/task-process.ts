@@ -4,10 +4,8 @@
  */
 import { setMaxListeners } from 'node:events';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
-import { runScript } from '@reelhost/daemon/platform/fixed-script';
-import { programProblem } from '@reelhost/daemon/platform/programs';
 import { ownVersion } from '@reelhost/daemon/process/own-version';
-import { TASK_STOP_SIGNALS } from '@reelhost/daemon/tasks/task-process';
+import { searchProgram } from '@reelhost/daemon/tasks/task-settings';
 import { createExecutor, type EventListener } from '@reelhost/sdk';
 import { createGuardian } from '@reelhost/session-ops/process/guardian';
 import { markerSequence, ownerMarker, sweepOrphans } from '@reelhost/session-ops/process/marker';
@@ -16,8 +14,8 @@ import { WorkHold } from '@reelhost/session-ops/process/work-hold';
 import { PipePool } from '../program/output-pipes.js';
 import { StopSignal } from '../program/stop-signal.js';
 import { commandTask } from './command-task.js';
+import type { Invocation } from './invocation.js';
 import type { TaskHost } from './limited-run.js';
-import type { Invocation } from './options.js';
 
 /** Variables that the program must not inherit, because it may itself be `reelhost`, or use an SDK. */
 const OWN_VARIABLES = /^REELHOST_(?:PARENT_PIPE|EXECUTOR_NAME|LOG_FORMAT|STOP_GRACE_MS|UP_STOP_SIGNAL)$/;
@@ -54,7 +52,8 @@ export class TaskProcess {
     if (swept > 0) log.warn({ event: 'orphans.ended', count: swept });
   }
 
-  serve({ name, task, options }: Invocation, variables: NodeJS.ProcessEnv, log: Logger): ServedTask {
+  serve({ settings, task }: Invocation, variables: NodeJS.ProcessEnv, log: Logger): ServedTask {
+    const { name, socket, concurrency, cpu_priority: priority, stop_signal: signal } = settings;
     const { REELHOST_EXECUTOR_NAME: id = '', REELHOST_STOP_GRACE_MS: grace = '' } = variables;
     const env = Object.fromEntries(
       Object.entries(variables).flatMap(([key, value = '']) => (OWN_VARIABLES.test(key) ? [] : [[key, value]])),
@@ -62,29 +61,21 @@ export class TaskProcess {
     // A missing program only causes a warning, because it may be installed later, or lie on a disk that is not mounted
     // yet.
     const check = new AbortController();
-    // Search for the program in a shell first, so that a hung mount blocks the shell instead of this process.
-    if (task.program !== '')
-      runScript(
-        'cd "$1" && PATH=$2 command -v -- "$3"',
-        [task.workingDir ?? '/', env['PATH'] ?? '', task.program],
-        check.signal,
-      )
-        .then(() => programProblem(task.program, env['PATH'], task.workingDir))
-        .then((reason) => reason !== null && log.warn({ event: 'task.unrunnable', task: name, reason }))
-        .catch(() => undefined);
-    const signal = TASK_STOP_SIGNALS.find((each) => each === variables['REELHOST_UP_STOP_SIGNAL']);
+    searchProgram(task.program, env['PATH'], task.workingDir, check.signal)
+      .then((reason) => reason !== null && log.warn({ event: 'task.unrunnable', task: name, reason }))
+      .catch(() => undefined);
     const stopping = new AbortController();
     const forced = new AbortController();
     // Lift Node's limit on listeners, because every running job may listen to these signals.
     setMaxListeners(0, stopping.signal, forced.signal);
     const host: TaskHost = {
       env,
-      priority: options.priority,
-      hold: this.#holdOf(options['state-dir']),
+      priority: priority === 'normal' ? undefined : priority,
+      hold: this.#holdOf(settings.ignore_pause === true ? undefined : settings.state_dir),
       guardian: this.#guardian,
       pipes: this.#pipes,
       resources: this.#resources,
-      socket: options.socket,
+      socket,
       nextMarker: this.#nextMarker,
       stopSignal: signal && new StopSignal(signal),
       stopping: stopping.signal,
@@ -92,11 +83,11 @@ export class TaskProcess {
       isShuttingDown: () => this.isShuttingDown,
     };
     const executor = createExecutor({
-      socketPath: options.socket,
+      socketPath: socket,
       runtimeId: id !== '' && Buffer.byteLength(id) <= MAX_RUNTIME_ID_BYTES ? id : undefined,
       isSuccessor: true,
       stopGraceMs: /^\d{1,9}$/.test(grace) ? Number(grace) : undefined,
-      maxConcurrency: options.concurrency,
+      maxConcurrency: concurrency,
       software: this.#software,
       // capture.ts writes the job's output files itself.
       keepOutput: false,
@@ -104,8 +95,7 @@ export class TaskProcess {
       tasks: { [name]: commandTask(task, host) },
     });
     const finished = executor.start().then(() => {
-      if (executor.state === 'ready')
-        log.info({ event: 'executor.ready', task: name, concurrency: options.concurrency });
+      if (executor.state === 'ready') log.info({ event: 'executor.ready', task: name, concurrency });
       return executor.finished.finally(() => check.abort());
     });
     const endGrace = (): void => void executor.stop({ graceMs: 0 });

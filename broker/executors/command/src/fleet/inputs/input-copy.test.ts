@@ -2,7 +2,7 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { DEFAULT_INPUT_LIMITS } from '@reelhost/daemon/tasks/offers';
+import { DEFAULT_INPUT_LIMITS } from '@reelhost/daemon/tasks/offered-args';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { copyInputs } from './input-copy.js';
 

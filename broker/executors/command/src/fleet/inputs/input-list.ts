@@ -3,7 +3,7 @@
  * only in this list. The bytes are sent in packs, each of which holds some files back to back. See "Offered tasks" in
  * docs/reference/remote-protocol.md.
  */
-import type { InputLimits } from '@reelhost/daemon/tasks/offers';
+import type { InputLimits } from '@reelhost/daemon/tasks/offered-args';
 import { TaskError } from '@reelhost/sdk';
 import { z } from 'zod';
 import { excessOf, parentOf, pathProblem } from '../../files/input-limits.js';

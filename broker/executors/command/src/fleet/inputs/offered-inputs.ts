@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { pinAt } from '@reelhost/daemon/cache/pins';
 import { removeTree } from '@reelhost/daemon/fs/folder-tree';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
-import { DEFAULT_INPUT_LIMITS, type Offer } from '@reelhost/daemon/tasks/offers';
+import { inputLimitsOf } from '@reelhost/daemon/tasks/offered-args';
+import type { Offer } from '@reelhost/daemon/tasks/offers';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import type { TaskRequest } from '../task-op.js';
 import { copyInputs, type InputCopy } from './input-copy.js';
@@ -39,15 +40,15 @@ async function copyStaged(
     await copyFile(staged, join(folder, file), constants.COPYFILE_FICLONE);
     return { args: { file: join(folder, file) }, widen: (bounds) => bounds };
   }
-  const { task, inputs: names, inputLimits = DEFAULT_INPUT_LIMITS } = offer;
-  if (names === undefined)
+  const { task, inputs: names = [] } = offer;
+  if (names.length === 0)
     throw new TaskError(
       'invalid_args',
       `${task} takes no inputs; the host's owner can give it the sender's key inputs`,
     );
   const packNames = Array.from({ length: inputs.packs }, (_, index) => packName(index));
   const [list = '', ...packs] = await isolate([LIST_NAME, ...packNames], job);
-  return await copyInputs({ list, packs }, { task, names, ...inputLimits }, folder, job);
+  return await copyInputs({ list, packs }, { task, names, ...inputLimitsOf(offer) }, folder, job);
 }
 
 /**

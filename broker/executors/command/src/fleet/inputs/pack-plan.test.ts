@@ -1,4 +1,4 @@
-import { HIGHEST_INPUT_LIMITS } from '@reelhost/daemon/tasks/offers';
+import { HIGHEST_INPUT_LIMITS } from '@reelhost/daemon/tasks/offered-args';
 import { expect, test } from 'vitest';
 import { MAX_PACKS } from './input-list.js';
 import { bytesOf, planPacks } from './pack-plan.js';

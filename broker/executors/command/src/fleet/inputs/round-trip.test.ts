@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as wait } from 'node:timers/promises';
-import { DEFAULT_INPUT_LIMITS } from '@reelhost/daemon/tasks/offers';
+import { DEFAULT_INPUT_LIMITS } from '@reelhost/daemon/tasks/offered-args';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Delivery } from '../../files/delivery.js';
 import { findFiles } from '../sent-files.js';

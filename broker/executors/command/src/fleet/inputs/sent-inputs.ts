@@ -3,7 +3,7 @@
  * `release`.
  */
 import { join } from 'node:path';
-import type { InputLimits } from '@reelhost/daemon/tasks/offers';
+import type { InputLimits } from '@reelhost/daemon/tasks/offered-args';
 import type { MediaSession } from '@reelhost/engine';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { EarlierOutputs } from '../../files/earlier-outputs.js';
