@@ -26,7 +26,10 @@ const sent = (keys: string) => `[[task]]\nname = "t"\ngateway = "https://g.inval
 const ENCODE = 'out = "/out"\npreset = "audio"\ntoken_file = "token"';
 
 test.each([
-  ['out = "/out"\ncommand = ["-i", "{input}", "{out}.mkv"]', /^command must have \{in\} .*; \{input\} is no placeholder/],
+  [
+    'out = "/out"\ncommand = ["-i", "{input}", "{out}.mkv"]',
+    /^command must have \{in\} .*; \{input\} is no placeholder/,
+  ],
   ['out = "/out"\ncommand = ["-i", "{in}", "same.mkv"]', /^command must have \{in\} and \{out\}/],
   ['out = "/out"\ncommand = ["sox", "{in}", "{out}.wav"]', /^command cannot run: .*declare sox as a \[\[task\]\]/],
   ['out = "/in/"\npreset = "audio"', /^out is the watched folder/],
@@ -62,7 +65,8 @@ test.each([
 });
 
 test('flags and a table give a watch the same settings and the same identity', () => {
-  const keys = 'task = "t"\nout = "/out"\nargs = { b = "{in}", a = 1 }\next = ["*.WAV"]\nsettle_sec = 9\ntimeout_sec = 60';
+  const keys =
+    'task = "t"\nout = "/out"\nargs = { b = "{in}", a = 1 }\next = ["*.WAV"]\nsettle_sec = 9\ntimeout_sec = 60';
   const [{ settings }] = planOf(watch(keys)).parts;
   const flags = { task: 't', out: '/out', args: '{"b":"{in}","a":1}', ext: ['wav'], settle: 9_000, timeout: 60_000 };
   const options = optionsOf('/in', [], { atOnce: 1, ...flags });

@@ -28,7 +28,7 @@ function watch(count) {
   for (const name of names) writeFileSync(inFolder(name), 'x');
   // The files have been there for a while.
   vi.advanceTimersByTime(600_000);
-  const options = { task: 't', subfolders: true, settle: 0, stateDir: join(dir, 'state') };
+  const options = { task: 't', subfolders: true, settle_sec: 0, stateDir: join(dir, 'state') };
   const reporter = { isNews: () => false, report: () => undefined };
   const backlog = new Backlog(
     { folder: join(dir, 'in'), out: '', feed: { key: 't' }, options, reporter },

@@ -40,7 +40,7 @@ async function watch(
   const report = ({ event, file }): void => {
     if (event === 'warning') seen.warned = [...seen.warned, file].sort().join('');
   };
-  const options = { task: 't', settle: 0, retry, stateDir: join(dir, 'state') };
+  const options = { task: 't', settle_sec: 0, retry, stateDir: join(dir, 'state') };
   const reporter = { isNews: () => false, report };
   const backlog = new Backlog(
     { folder: join(dir, 'in'), out: '', feed: { key: 't', overwrites }, options, reporter },

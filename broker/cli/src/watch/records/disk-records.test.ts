@@ -33,7 +33,7 @@ afterEach(() => {
 });
 
 function start(flags = {}) {
-  const options = { settle: 0, stateDir: join(dir, 'state'), ...flags };
+  const options = { settle_sec: 0, stateDir: join(dir, 'state'), ...flags };
   const reporter = { isNews: () => false, report: () => undefined };
   const setup = { folder: join(dir, 'in'), out: join(dir, 'out'), feed: { key: 'audio' }, options, reporter };
   const backlog = new Backlog(setup, () => undefined);
@@ -148,7 +148,7 @@ describe('a share that is mounted after the start', () => {
   });
 
   it('gives its files a minute to settle', async () => {
-    const { take } = start({ settle: undefined });
+    const { take } = start({ settle_sec: undefined });
     setShare(true);
     expect([await take(), await take(59_000), await take(1_000)].map(Boolean)).toEqual([false, false, true]);
   });

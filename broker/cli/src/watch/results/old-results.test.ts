@@ -20,7 +20,7 @@ function bring(name, text) {
 function watch(task, report = () => undefined) {
   const out = join(dir, 'out');
   mkdirSync(out, { recursive: true });
-  const options = { task, subfolders: true, settle: 0, stateDir: join(dir, 'state') };
+  const options = { task, subfolders: true, settle_sec: 0, stateDir: join(dir, 'state') };
   const feed = { key: 't', overwrites: task !== undefined };
   const backlog = new Backlog(
     { folder: inFolder(), out, feed, options, reporter: { isNews: () => false, report } },

@@ -5,6 +5,7 @@ import type { Memo } from '../records/memory.js';
 import type { Records } from '../records/records.js';
 import { skippedText } from '../reporter.js';
 import type { Setup } from '../setup.js';
+import { millisecondsOf } from '../watch-options.js';
 import { grown, isAsListed, oldestFirst, type Scan, SettleTracker, statFile, type WatchedFile } from './folder.js';
 import { FolderChanges } from './folder-changes.js';
 import { HiddenFiles } from './hidden-files.js';
@@ -61,7 +62,7 @@ export class DueFiles {
     private readonly setup: Setup,
     private readonly records: Records,
   ) {
-    this.#settleTracker = new SettleTracker(setup.options.settle);
+    this.#settleTracker = new SettleTracker(millisecondsOf(setup.options.settle_sec));
     this.#hidden = setup.options.once === true ? undefined : new HiddenFiles(setup.folder);
   }
 
@@ -91,7 +92,7 @@ export class DueFiles {
 
   /** How long to sleep before calling `next` again, unless a job ends. The sleep ends when a file has settled. */
   get pauseMs(): number {
-    const pollMs = Math.min(POLL_MS, this.setup.options.settle ?? POLL_MS);
+    const pollMs = Math.min(POLL_MS, millisecondsOf(this.setup.options.settle_sec) ?? POLL_MS);
     const wakeAt = Math.min(this.#scannedAt + pollMs, this.#settleTracker.nextAt);
     const wantedMs = this.#changes === undefined ? pollMs : Math.min(pollMs, wakeAt - Date.now());
     return Math.max(wantedMs, this.msUntilScan, MIN_PAUSE_MS);

@@ -52,7 +52,7 @@ describe('a watch of a large library', () => {
     const options = {
       task: 't',
       subfolders: true,
-      settle: 0,
+      settle_sec: 0,
       exclude: ['*.bak', 'private'],
       stateDir: join(dir, 'state'),
       ...flags,
@@ -107,7 +107,7 @@ describe('a watch of a large library', () => {
   });
 
   it('wakes when a file has settled, and starts that time again if the file grows', async () => {
-    const { backlog, poll } = await library({ settle: 5_000 });
+    const { backlog, poll } = await library({ settle_sec: 5 });
     const write = () => {
       put('day/new.txt');
       fs.utimesSync(at('day/new.txt'), new Date(), new Date());
@@ -119,7 +119,7 @@ describe('a watch of a large library', () => {
   });
 
   it('skips a settling file that a new neighbour turns into a sidecar', async () => {
-    const { poll } = await library({ settle: 5_000 });
+    const { poll } = await library({ settle_sec: 5 });
     put('a.srt');
     fs.utimesSync(at('a.srt'), new Date(), new Date());
     expect(await poll()).toEqual([]);

@@ -31,7 +31,9 @@ test('a task with gateway gets the keys of its table', () => {
 test('an offer keeps its limits, and has the state that the running `up` expects', () => {
   const values = { args: { a: [1] }, ranges: { b: { min: 1, max: 2, isWhole: true } }, texts: { c: { maxLength: 3 } } };
   const inputs = { inputs: ['assets'], inputLimits: { maxFiles: 3, maxBytes: 9 } };
-  const offer = OFFER_FLAG.read(JSON.stringify({ task: 't', executors: ['e'], ...values, ...inputs, isIdempotent: true }));
+  const offer = OFFER_FLAG.read(
+    JSON.stringify({ task: 't', executors: ['e'], ...values, ...inputs, isIdempotent: true }),
+  );
   expect(offer).toMatchObject({ max_input_files: 3, max_input_bytes: 9 });
   expect(JSON.stringify(offerStates([offer], [{ name: 'e', tasks: { t: {} } }]))).toBe(
     JSON.stringify([{ task: 't', ...values, inputs: ['assets'], problem: null }]),
