@@ -45,7 +45,7 @@ export async function resolvePaths(
 ): Promise<WatchPaths> {
   const [from, to] = [options.folder, options.out ?? options.folder];
   const currentPaths = (): WatchPaths => expectedPaths(options);
-  const presence = new FolderPresence({ ...options, out: options.out ?? '' });
+  const presence = new FolderPresence(options);
   let wasMissing = false;
   for (let reported = ''; ; await wait(RETRY_MS)) {
     const missing = presence.findMissing(currentPaths(), to === from ? undefined : to);

@@ -94,7 +94,7 @@ class Watcher {
     this.#backlog = new Backlog(setup, (delay) => this.#hold(delay));
     left.ended = () => this.#backlog.tally.done + this.#backlog.tally.failed;
     left.followed = () => this.#jobs.openIds;
-    this.#presence = new FolderPresence({ ...setup.options, out: setup.options.out ?? '' });
+    this.#presence = new FolderPresence(setup.options);
     this.#jobs = new RunningJobs(setup, this.#backlog, {
       checkFolders: () => this.#checkFolders(),
       onSubmitted: () => setup.reporter.forget(HELD),

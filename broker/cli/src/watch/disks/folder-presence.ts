@@ -29,7 +29,7 @@ export class FolderPresence {
   readonly #namedOut: string | undefined;
   #waitsForMount = false;
 
-  constructor(options: PathOptions & { readonly out?: string }) {
+  constructor(options: PathOptions & { readonly out?: string | undefined }) {
     this.#stateFolder = stateFolderOf(options);
     this.#formerFolder = formerFolderOf(options);
     this.#namedOut = options.out && expandHome(options.out);
