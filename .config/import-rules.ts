@@ -44,7 +44,7 @@ export const PACKAGE_RULES: readonly PackageRule[] = [
   { dir: 'sdk/conformance', ours: [], onlyExternal: ['commander'] },
   { dir: 'bridge/protocols/bencher', ours: [], onlyExternal: ['zod'] },
   { dir: 'bridge/protocols/reelbolt', ours: [], onlyExternal: ['zod'] },
-  { dir: 'sdk/daemon', ours: ['@reelhost/media', '@reelhost/protocol'], onlyExternal: ['koffi', 'pino'] },
+  { dir: 'sdk/daemon', ours: ['@reelhost/media', '@reelhost/protocol'], onlyExternal: ['koffi', 'pino', 'zod'] },
   { dir: 'sdk/typescript', ours: ['@reelhost/protocol'] },
   {
     dir: 'sdk/engine',
