@@ -162,6 +162,9 @@ test('a watch that was started by hand keeps its records when the key appears', 
   owner.write('in/new.pdf', 'new');
   expect((await owner.ok(...WATCH, '--mark-done', '--dry-run')).match(/\w+\.(?:pdf|doc)/g)).toEqual(['new.pdf']);
   expect(existsSync(join(owner.dir, 'own/watched'))).toBe(false);
+  // The same files under another output folder belong to a new watch, which must still hear of the failure.
+  const moved = await owner.run(...WATCH.with(5, 'moved'), '--mark-done', '--dry-run');
+  expect(moved.err).toContain('failed.pdf is not marked');
   await once();
   expect(owner.runs()).toEqual(['new.pdf']);
   owner.write('in/a.doc', 'edited');

@@ -19,17 +19,7 @@ export async function configuredWatches(options: WatchOptions): Promise<WatchOpt
     const advice = 'put the new paths there first, or give the arguments of the watch, such as --out and --preset';
     throw usage(`${hostPaths(options).config} has no [[watch]] of ${expectedPath(options.folder)}; ${advice}`);
   }
-  return config.watch.map((table) => ({ ...options, ...table, isConfigured: true, stateDir: config.stateDir }));
-}
-
-/**
- * Adds the configuration's state directory if it has a `[[watch]]` of the folder, because the host looks for the marks
- * there. `--state-dir` wins.
- * @throws CommandError badConfig
- */
-export async function withConfiguredState(options: WatchOptions): Promise<WatchOptions> {
-  const config = options.stateDir === undefined ? await readTablesOf(options) : undefined;
-  return config === undefined ? options : { ...options, stateDir: config.stateDir };
+  return config.watch.map((table) => ({ ...options, ...table, isConfigured: true }));
 }
 
 /** Returns the configuration with only the `[[watch]]` tables of the folder, or undefined if it has none. */

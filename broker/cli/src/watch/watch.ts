@@ -26,7 +26,7 @@ import { UnrecordedJobError } from './records/memory.js';
 import { lockForWatch } from './records/watch-lock.js';
 import { reporterFor } from './reporter.js';
 import type { Work } from './scan/due-files.js';
-import { LeftFiles, statusDirOf } from './scan/left-files.js';
+import { LeftFiles } from './scan/left-files.js';
 import { OutageCount } from './scan/outage-count.js';
 import { RETRY_MS, resolvePaths, type Setup } from './setup.js';
 import type { WatchOptions } from './watch-options.js';
@@ -47,7 +47,7 @@ export async function watch(options: WatchOptions): Promise<number> {
   const reporter = reporterFor(options);
   watchParentPipe();
   if (options.attached === true) takeOwnerUmask();
-  const left = new LeftFiles(feed, options, await statusDirOf(options));
+  const left = new LeftFiles(feed, options);
   await left.resume();
   const outage = new OutageCount(left);
   const paths = await resolvePaths({ feed, options, reporter }, async (expected, reason, isOutMissing) => {

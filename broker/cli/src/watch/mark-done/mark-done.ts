@@ -11,8 +11,9 @@ import { fileErrorMessage } from '@reelhost/protocol/internal';
 import { isFolder } from '../../config/paths.js';
 import { CommandError, ExitCode, usage } from '../../exit-codes.js';
 import { printNotice } from '../../terminal/terminal.js';
-import { configuredWatches, unknownTaskWarning, withConfiguredState } from '../configured-watches.js';
+import { configuredWatches, unknownTaskWarning } from '../configured-watches.js';
 import { feedOf } from '../jobs/feed.js';
+import { formerFolderOf } from '../records/former-records.js';
 import type { Memo } from '../records/memory.js';
 import { stemOf } from '../records/out-names.js';
 import { Records } from '../records/records.js';
@@ -65,7 +66,7 @@ export async function markDone({ dryRun = false, ...flags }: WatchOptions): Prom
     const bare = 'only a bare "reelhost watch FOLDER --mark-done" uses the [[watch]] tables of the configuration';
     throw usage(`give either --preset NAME, --task NAME, or a command, as for the watch; ${bare}`);
   }
-  const watches = isDescribed ? [await withConfiguredState(options)] : await configuredWatches(options);
+  const watches = isDescribed ? [options] : await configuredWatches(options);
   const setups: Setup[] = [];
   for (const each of watches) setups.push(await setupOf(each, dryRun));
   const locks = new Map<string, Release>();
@@ -74,8 +75,7 @@ export async function markDone({ dryRun = false, ...flags }: WatchOptions): Prom
       const { lock } = stateFilesOf(setup);
       if (!locks.has(lock)) locks.set(lock, await lockForMarks(setup));
     }
-    // A watch that ran from the command line before the move has its records in the default state directory.
-    const earlier = new EarlierRecords([options, ...setups.map((setup) => setup.options)].map(stateFolderOf));
+    const earlier = new EarlierRecords([stateFolderOf(options), formerFolderOf(options) ?? []].flat());
     const plans: Plan[] = [];
     for (const setup of setups) plans.push(await planOf(setup, earlier, dryRun));
     for (const plan of plans) claimOutNames(plan, plans);

@@ -5,12 +5,10 @@
  * afterwards until the files have settled again. A `[[watch]]` also keeps it across a restart, less the
  * files whose jobs have completed meanwhile.
  */
-import { statSync } from 'node:fs';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run-task';
 import { liesOnMount } from '@reelhost/daemon/platform/mounts';
 import { codeOf, inspect } from '../../client/connect/connection.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../../client/health/broker-status.js';
-import { locateHost } from '../../client/host/locate-host.js';
 import { readWatchStatus, sweepWatchStatuses, writeWatchStatus } from '../../client/state-dir/watch-status.js';
 import { runningHost } from '../../config/paths.js';
 import type { Delay } from '../disks/disk-faults.js';
@@ -24,23 +22,6 @@ import { isRemote } from './folder.js';
 
 /** How long files that have come back may take to count again, beyond `--settle`. It exceeds a share's settle time. */
 const RETURN_MS = 120_000;
-
-/**
- * Returns the state directory in which the host looks for the count. A watch that was started by hand asks the broker,
- * because the configuration may name another one than the watch's own.
- */
-export async function statusDirOf(options: WatchOptions): Promise<string> {
-  const own = runningHost(options).stateDir;
-  if (options.attached === true) return own;
-  const { stateDir = own } = await locateHost(options);
-  try {
-    // Root must not leave its files in another user's state directory.
-    return statSync(stateDir).uid === process.geteuid?.() ? stateDir : own;
-  } catch {
-    // The host runs in a container, or as another user.
-    return own;
-  }
-}
 
 export class LeftFiles {
   /** How many files this watch has finished or given up. */
@@ -64,12 +45,11 @@ export class LeftFiles {
   constructor(
     feed: Feed,
     private readonly options: WatchOptions,
-    stateDir: string,
   ) {
     const { attached, folder, out, ext, exclude, subfolders } = options;
     // The key is stored, so a default counts as an absent value.
     const chosen = [folder, out, feed.key, ext, exclude?.length ? exclude : null, subfolders || null];
-    this.#stateDir = stateDir;
+    this.#stateDir = runningHost(options).stateDir;
     this.#key = digest(attached === true ? chosen : crypto.randomUUID());
     const stored = readWatchStatus(this.#stateDir, this.#key);
     this.#total = stored?.watch.left ?? 0;
