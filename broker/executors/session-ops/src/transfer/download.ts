@@ -10,8 +10,8 @@
  * With a cache the request is still sent. A cache entry is used only after the store has confirmed its ETag in the
  * response. If anything goes wrong with the entry, the next request downloads the object.
  *
- * A transfer needs a few MiB of memory, whatever the size of the object. This module does not flush the file; the
- * calling op does.
+ * A slow body may arrive on several connections (`split-body.ts`). A download takes at most 32 MiB of memory, whatever
+ * the size of the object. This module does not flush the file; the calling op does.
  */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { startsAt } from '@reelhost/media/internal';
@@ -24,6 +24,7 @@ import type { OtherDownload, SourceCache, SourceSlot } from '../cache/source-cac
 import type { IncomingFile, NewPin, TargetFile } from '../session/session-files.js';
 import { answerTo, refusal, remark, systemClock, type TransferClock, withTries } from './exchange.js';
 import { PartialFile } from './partial-file.js';
+import { Splitter } from './split-body.js';
 import { redactUrl, TransferError } from './transfer-error.js';
 import { parseObjectUrl, type Transport } from './transport.js';
 
@@ -91,6 +92,7 @@ class Download {
   /** The disk space that this download still needs. */
   readonly #claim = { bytes: 0 };
   readonly #slot: SourceSlot | undefined;
+  readonly #splitter: Splitter;
   #entry: NewEntry | undefined;
   #mayUseEntry = true;
   #waits = 0;
@@ -102,6 +104,7 @@ class Download {
     private readonly clock: TransferClock,
   ) {
     this.#slot = request.cache?.slot(url, request.sha256?.toLowerCase());
+    this.#splitter = new Splitter(clock);
   }
 
   async attempt(): Promise<TransferResult> {
@@ -181,8 +184,18 @@ class Download {
       this.#count(bytes, declared),
     );
     this.#file = file;
-    await file.append(response);
+    await this.#append(file, response);
     return this.#finish(file, declared);
+  }
+
+  /** Only a strong ETag allows a split. A digest would reveal a mixture of two versions, but only by failing the op. */
+  async #append(file: PartialFile, response: IncomingMessage): Promise<void> {
+    const { transport, url } = this;
+    const { bytes, totalBytes } = file;
+    const etag = this.#etag;
+    if (etag === undefined || totalBytes === undefined) return file.append(response);
+    const body = this.#splitter.bodyOf(response, bytes, { transport, url, etag, totalBytes });
+    await file.append(body).finally(() => body.destroy());
   }
 
   /** Creates the session's file, whose writes also feed the new cache entry. */
@@ -296,7 +309,7 @@ class Download {
       throw new TransferError('failed', `the store did not send the rest of ${redactUrl(this.url)}`, { again: true });
     }
     try {
-      await file.append(response);
+      await this.#append(file, response);
     } finally {
       if (file.bytes > from) this.furthestBytes = Math.max(this.furthestBytes, file.bytes);
     }

@@ -3,16 +3,11 @@
  * in order.
  */
 import { createHash, type Hash } from 'node:crypto';
-import { MessageChannel, parentPort } from 'node:worker_threads';
+import { parentPort } from 'node:worker_threads';
 import type { HashAnswer, HashOrder } from './content-hash.js';
+import { freeMemory } from './free-memory.js';
 
 const hashes = new Map<string, Hash>();
-/**
- * A port that frees hashed buffers: memory that is transferred to a closed port is freed at once. The garbage collector
- * would free those buffers only after 64 MiB had piled up.
- */
-const { port1: closedPort } = new MessageChannel();
-closedPort.close();
 
 parentPort?.on('message', (order: HashOrder) => {
   switch (order.kind) {
@@ -23,7 +18,7 @@ parentPort?.on('message', (order: HashOrder) => {
         hashes.set(order.stream, hash);
       }
       for (const piece of order.pieces) hash.update(piece);
-      closedPort.postMessage(undefined, order.pieces.map(({ buffer }) => buffer).filter(isOwn));
+      freeMemory(order.pieces);
       answer({ kind: 'hashed', stream: order.stream });
       return;
     }
@@ -38,10 +33,6 @@ parentPort?.on('message', (order: HashOrder) => {
       return;
   }
 });
-
-function isOwn(memory: ArrayBufferLike): memory is ArrayBuffer {
-  return memory instanceof ArrayBuffer;
-}
 
 function answer(message: HashAnswer): void {
   parentPort?.postMessage(message);

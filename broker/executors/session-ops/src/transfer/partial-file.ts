@@ -2,8 +2,7 @@
  * Writes a download to its file and hashes it. A resumed download appends the bodies of several responses to the same
  * file and the same hash.
  */
-import type { IncomingMessage } from 'node:http';
-import { Transform, type TransformCallback, Writable } from 'node:stream';
+import { type Readable, Transform, type TransformCallback, Writable } from 'node:stream';
 import { finished, pipeline } from 'node:stream/promises';
 import type { IncomingFile } from '../session/session-files.js';
 import { type ContentHash, createContentHash } from './content-hash.js';
@@ -41,7 +40,7 @@ export class PartialFile {
     return this.#inlet.writable;
   }
 
-  async append(response: IncomingMessage): Promise<void> {
+  async append(response: Readable): Promise<void> {
     const count = (piece: Buffer): void => {
       this.bytes += piece.length;
     };
