@@ -79,18 +79,14 @@ export class RangeWindow {
   #endsAt: number;
   #onChange: (() => void) | undefined;
 
-  /**
-   * The first range begins a little after `position`, because the reader's own connection goes on until a range has
-   * arrived. `bytesPerSec` is the rate of that connection. A range holds half a second of it, so that even on a slow
-   * line the running ranges end soon.
-   */
+  /** A range holds half a second at `bytesPerSec`, the rate of one connection, so that it ends soon on any line. */
   constructor(
     private readonly object: ObjectVersion,
     position: number,
     bytesPerSec: number,
   ) {
     this.#rangeBytes = Math.min(MAX_RANGE_BYTES, Math.max(MIN_RANGE_BYTES, Math.round(bytesPerSec / 2)));
-    this.#next = position + this.#rangeBytes;
+    this.#next = position;
     this.#endsAt = object.totalBytes;
   }
 
@@ -105,7 +101,6 @@ export class RangeWindow {
       this.#spare.push(first.memory);
       this.#ranges.shift();
     }
-    this.#next = Math.max(this.#next, position);
     while (this.#requests.size < CONNECTIONS && this.#ranges.length < MAX_RANGES && this.#next < this.#endsAt)
       void this.#fetchNext();
     const range = this.#ranges.find(({ from, at }) => from <= position && position < at);

@@ -103,8 +103,7 @@ it.each<[string, (store: RangedStore, get: RangedGet) => unknown]>([
     return get.kind !== 'whole';
   };
   await expectDelivery();
-  expect(store.gets.length).toBeGreaterThan(1);
-  expect(store.gets.length).toBeLessThanOrEqual(7);
+  expect(store.gets).toHaveLength(2);
   expect(store.gets[0]?.sentBytes).toBe(FIRST.length);
 });
 
@@ -119,12 +118,20 @@ it('a store that closes its older connection for a new one is split only once', 
   expect(of('whole')).toHaveLength(1);
 });
 
+it('a store that allows three connections is split only once', async () => {
+  const { store, of, expectDelivery } = await slowStore();
+  store.intercept = ({ response }) => store.open.length > 3 && Boolean(response.writeHead(503).end());
+  await expectDelivery();
+  expect(of('range').length).toBeGreaterThan(2);
+  expect(of('range').length).toBeLessThanOrEqual(8);
+  expect(of('whole')).toHaveLength(1);
+});
+
 it('a store that announces ranges and ignores them serves the first connection to its end', async () => {
   const { store, expectDelivery } = await slowStore();
   store.honours.range = false;
   await expectDelivery();
-  expect(store.gets.length).toBeGreaterThan(1);
-  expect(store.gets.length).toBeLessThanOrEqual(7);
+  expect(store.gets).toHaveLength(2);
   expect(store.gets[0]?.sentBytes).toBe(FIRST.length);
 });
 
@@ -140,7 +147,7 @@ function atRange(store: RangedStore, offset: number, act: (get: RangedGet) => vo
 
 it.each<[string, (store: RangedStore, get: RangedGet) => RangedGet[]]>([
   ['one range', (_, get) => [get]],
-  ['the first connection', (store) => store.gets.slice(0, 1)],
+  ['the unread connection', (store) => store.gets.filter(({ kind }) => kind === 'rest')],
   ['every connection', (store) => store.open],
 ])('a cut of %s does not start the download again', async (_name, victims) => {
   const { store, of, expectDelivery } = await slowStore();
@@ -188,7 +195,7 @@ it.each([true, false])('it arrives as it is now if every connection breaks too (
 it.each<[string, (store: RangedStore) => boolean]>([
   ['at the first range', (store) => store.gets.length > 1],
   ['during the trial', (store) => store.gets.length > 10],
-  ['when the first connection is long closed', (store) => store.gets[0]?.response.destroyed === true],
+  ['after a renewal of the unread connection', (store) => store.gets.slice(2, -1).some(({ kind }) => kind === 'rest')],
 ])(
   'a URL that expires %s still delivers the object',
   async (_name, hasExpired) => {
@@ -208,12 +215,12 @@ it.each<[string, (store: RangedStore) => boolean]>([
   60_000,
 );
 
-/** The responses share one line, which is slower from the second request on. */
+/** Six ranges together get a quarter of the rate of one connection. */
 function shareLine(store: RangedStore): void {
   store.bytesPerSec = ({ kind }) => {
-    if (store.gets.length === 1) return 8 * MIB;
     const hasRanges = store.open.some((get) => get.kind === 'range');
-    return kind === 'whole' ? MIB / 8 : hasRanges ? MIB / 3 : 8 * MIB;
+    if (!hasRanges) return 8 * MIB;
+    return kind === 'range' ? MIB / 3 : MIB / 8;
   };
 }
 
@@ -232,13 +239,13 @@ it('a split that has not helped loses nothing if the URL expires before its end'
   const { store, of, expectDelivery } = await slowStore(Buffer.concat([FIRST, SECOND, FIRST]));
   shareLine(store);
   store.intercept = ({ kind, response }) => {
-    if (kind !== 'rest') return false;
+    if (kind !== 'rest' || of('range').length === 0) return false;
     store.bytesPerSec = () => 16 * MIB;
     response.writeHead(403).end(EXPIRED);
     return true;
   };
   await expectDelivery();
-  expect(of('rest')).not.toEqual([]);
+  expect(of('rest').at(-1)?.response.statusCode).toBe(403);
 }, 60_000);
 
 it.each<[string, string, (stop: AbortController, isLate: () => boolean) => Partial<DownloadRequest>]>([

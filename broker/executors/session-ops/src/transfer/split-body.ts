@@ -2,8 +2,8 @@
  * Turns a slow response into ranges on several connections, and delivers them as one ordered body. Packet loss slows each
  * TCP connection by itself, unless the sender uses BBR, so several connections fill a line that one cannot.
  *
- * Order of events: one connection is measured → ranges are requested while it goes on → they overtake it → they are
- * measured → they go on to the end if they are faster, and otherwise one connection takes over again.
+ * Order of events: one connection is measured → the store proves that it serves ranges → the ranges are measured → they
+ * go on to the end if they are faster, and otherwise one connection takes over again.
  *
  * A split must never fail a download that one connection would complete. So one response with the whole rest of the
  * object, the *tail*, is always open. During a split it is not read, and it is replaced now and then by one that begins
@@ -68,6 +68,13 @@ interface Tail {
   at: number;
 }
 
+/** A request for the next tail. */
+interface Renewal {
+  readonly stop: AbortController;
+  readonly tail: Promise<Tail | undefined>;
+  isAnswered: boolean;
+}
+
 function tailOf(response: IncomingMessage, at: number): Tail {
   return { response, pieces: response[Symbol.asyncIterator](), at };
 }
@@ -77,7 +84,7 @@ class SplitBody extends Readable {
   #position: number;
   #tail: Tail;
   #window: RangeWindow | undefined;
-  #renewal: { readonly stop: AbortController; readonly done: Promise<void> } | undefined;
+  #renewal: Renewal | undefined;
   readonly #pieces = this.#all();
 
   constructor(
@@ -142,53 +149,67 @@ class SplitBody extends Readable {
   }
 
   async *#split(singleRate: number): AsyncGenerator<Buffer, undefined> {
+    this.splitter.splitRate = 0;
+    // Replace the tail first, and read the old one meanwhile. That proves that the store serves a range on a second
+    // connection. And the old tail has a wide TCP window, so it would take several MiB from the line even unread.
+    const renewal = this.#requestTail();
+    while (!renewal.isAnswered && this.#restBytes > 0) yield await this.#readTail();
+    if (this.#restBytes === 0 || !(await this.#adopt(renewal))) return;
+    yield* this.#ranges(singleRate);
+    if (this.#restBytes === 0) return;
+    if (this.#renewal !== undefined) await this.#adopt(this.#renewal);
+    if (this.#tail.at < this.#position && !this.destroyed) await this.#adopt(this.#requestTail());
+  }
+
+  /** Delivers ranges until the object is complete, a request fails, or the trial shows that they do not help. */
+  async *#ranges(singleRate: number): AsyncGenerator<Buffer, undefined> {
     const { splitter } = this;
     const { clock } = splitter;
     const window = new RangeWindow(this.object, this.#position, singleRate);
     this.#window = window;
-    splitter.splitRate = 0;
-    let trial: { readonly startedAt: number; readonly bytes: number } | undefined;
     let renewedAt = clock.now();
-    while (this.#position < window.endsAt && !window.isClosed) {
+    let firstByteAt: number | undefined;
+    while (this.#position < window.endsAt && !window.isClosed && !this.destroyed) {
       const piece = window.take(this.#position);
-      if (piece === undefined && trial === undefined) {
-        yield await this.#readTail();
-        renewedAt = clock.now();
-        continue;
-      }
-      trial ??= { startedAt: clock.now(), bytes: window.receivedBytes };
-      const trialMs = clock.now() - trial.startedAt;
+      const now = clock.now();
+      if (window.receivedBytes > 0) firstByteAt ??= now;
+      const trialMs = now - (firstByteAt ?? now);
       if (splitter.splitRate === 0 && trialMs >= TRIAL_MS) {
-        splitter.splitRate = ((window.receivedBytes - trial.bytes) / trialMs) * 1_000;
+        splitter.splitRate = (window.receivedBytes / trialMs) * 1_000;
         if (!splitter.hasHelped(singleRate)) window.drain();
       }
       // The distance counts in both directions, because the clock may be set back.
-      if (Math.abs(clock.now() - renewedAt) >= RENEWAL_MS) {
-        renewedAt = clock.now();
-        void this.#renewTail();
+      if (this.#renewal === undefined && Math.abs(now - renewedAt) >= RENEWAL_MS) {
+        renewedAt = now;
+        this.#requestTail();
       }
       if (piece === undefined) await window.changed();
       else yield piece;
+      if (this.#renewal?.isAnswered && !(await this.#adopt(this.#renewal))) break;
     }
     window.close();
-    this.#window = undefined;
-    await this.#renewal?.done;
-    if (this.#tail.at < this.#position && this.#restBytes > 0) await this.#renewTail();
   }
 
-  /** Replaces the tail by one that begins at the present position. If the store refuses, the split ends. */
-  #renewTail(): Promise<void> {
-    if (this.#renewal !== undefined) return this.#renewal.done;
+  /** Requests a tail that begins at the present position. */
+  #requestTail(): Renewal {
     const from = this.#position;
     const stop = new AbortController();
-    const done = requestRange(this.object, from, this.object.totalBytes, stop).then((response) => {
-      this.#renewal = undefined;
-      if (response === undefined) return this.#window?.close();
-      this.#tail.response.destroy();
-      this.#tail = tailOf(response, from);
-      if (this.destroyed) response.destroy();
+    const tail = requestRange(this.object, from, this.object.totalBytes, stop).then((response) => {
+      renewal.isAnswered = true;
+      return response && tailOf(response, from);
     });
-    this.#renewal = { stop, done };
-    return done;
+    const renewal: Renewal = { stop, tail, isAnswered: false };
+    this.#renewal = renewal;
+    return renewal;
+  }
+
+  /** Replaces the tail by the requested one. Returns false, and keeps the old one, if the store has not sent it. */
+  async #adopt(renewal: Renewal): Promise<boolean> {
+    const tail = await renewal.tail;
+    this.#renewal = undefined;
+    if (tail === undefined || this.destroyed) return false;
+    this.#tail.response.destroy();
+    this.#tail = tail;
+    return true;
   }
 }
