@@ -12,13 +12,13 @@ const scope = new Scope();
 afterEach(() => scope.close());
 
 /** A store that gives these replies in order, and then stays silent. */
-async function store(...replies: [status: number, code?: string][]) {
+async function store(...replies: [status: number, code?: string, message?: string][]) {
   const tokens: unknown[] = [];
   const server = createServer((request, response) => {
     tokens.push(request.headers['x-amz-security-token']);
-    const [status, code] = replies.shift() ?? [];
+    const [status, code, message = 'it&apos;s so'] = replies.shift() ?? [];
     if (status)
-      response.writeHead(status).end(code && `<Error><Code>${code}</Code><Message>it&apos;s so</Message></Error>`);
+      response.writeHead(status).end(code && `<Error><Code>${code}</Code><Message>${message}</Message></Error>`);
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   scope.defer('store', () => server.close().closeAllConnections());
@@ -92,6 +92,19 @@ test.each([
     .catch((cause) => cause);
   expect(error).toBeInstanceOf(BucketMisconfigured);
   expect(error.message).toContain('AWS_ACCESS_KEY_ID');
+});
+
+test.each([
+  'Forbidden: Bucket size quota is reached, maximum total size of objects for this bucket: 10000.',
+  'Forbidden: Object quota is reached, maximum objects for this bucket: 3',
+])("Garage's full quota is no fault of the credentials: %s", async (message) => {
+  const { url } = await store([403, 'AccessDenied', message]);
+  const call = { method: 'POST', path: '/files/move', query: new URLSearchParams(), body: { from: 'a', to: 'b' } };
+  const answer = await answerFilesCall(openBucket(bucketOptions(url, KEYS)), call);
+  expect([answer.status, JSON.parse(answer.text)]).toMatchObject([
+    424,
+    { error: 'store_refused', message: expect.stringContaining(`${message} (raise the bucket's quota`) },
+  ]);
 });
 
 test.each([

@@ -78,8 +78,10 @@ function refusal(method: string, { status, text, code }: Reply): FileError {
   const message = plain(/<Message>([^<]*)</.exec(text)?.[1] ?? '').slice(0, MAX_MESSAGE_CHARS);
   const answer = code === '' ? status : `${status} ${code}`;
   const said = `the object store answered ${answer} to ${method}${message === '' ? '' : `: ${message}`}`;
-  // Ceph and versitygw report a full quota with 403, which otherwise means wrong or expired credentials.
-  if (code === 'QuotaExceeded') return new BucketRefused(`${said} (raise the bucket's quota, or remove objects)`);
+  // A full quota gets 403, which otherwise means wrong or expired credentials. Ceph and versitygw have a code for it,
+  // but Garage says so only in its message.
+  const isFull = code === 'QuotaExceeded' || (code === 'AccessDenied' && message.includes('quota is reached'));
+  if (isFull) return new BucketRefused(`${said} (raise the bucket's quota, or remove objects)`);
   const fix = FIX_BY_CODE.get(code) ?? (status === 401 || status === 403 ? FIX_OF_DENIAL : undefined);
   if (fix !== undefined) return new BucketMisconfigured('store_failed', `${said} (${fix})`);
   if (status === 404) return new FileError('no_such_file', 'the object store has no such object');
