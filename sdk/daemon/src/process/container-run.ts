@@ -96,8 +96,9 @@ for id in $ids; do
 done
 [ $stopped = 0 ]`;
 
+// `--all` includes a container that Podman is stopping. `kill` reports one that has ended, and goes on to the others.
 const KILL_SCRIPT = `cd "$1" || cd /
-ids=$("$2" ps --quiet --filter "label=$3") && [ -n "$ids" ] && exec "$2" kill $ids`;
+ids=$("$2" ps --all --quiet --filter "label=$3") && [ -n "$ids" ] && exec "$2" kill $ids`;
 
 export function isContainerClient(program: string): boolean {
   return CLIENTS.includes(basename(program));
