@@ -1,6 +1,7 @@
 /** The Bencher runner channel: one JSON object per WebSocket text frame, tagged by `event`. Strict out, tolerant in. */
 export {
   type Iteration,
+  type JobErrorCode,
   messageBytes,
   type RunnerMessage,
   type Terminal,

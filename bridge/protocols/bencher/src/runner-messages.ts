@@ -8,10 +8,19 @@ export type Iteration = {
   readonly output?: Readonly<Record<string, string>> | undefined;
 };
 
+/** Why a job has failed, for readers who may not see its output. A server before v0.6.25 ignores it. */
+export type JobErrorCode = 'image_pull_refused' | 'job_timeout';
+
 /** The last message of a job. The server does not judge exit codes: the runner must choose `failed`. */
 export type Terminal =
   | { readonly event: 'completed'; readonly job: string; readonly results: readonly Iteration[] }
-  | { readonly event: 'failed'; readonly job: string; readonly results: readonly Iteration[]; readonly error: string }
+  | {
+      readonly event: 'failed';
+      readonly job: string;
+      readonly results: readonly Iteration[];
+      readonly error: string;
+      readonly error_code?: JobErrorCode;
+    }
   | { readonly event: 'canceled'; readonly job: string };
 
 type PauseReason =

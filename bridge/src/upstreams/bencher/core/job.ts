@@ -69,7 +69,8 @@ export function settled(context: StepContext, id: string, outcome: OpOutcome): v
     return finish(context, job, terminalOf(job.uuid, outcome.resultText, job.measures, settings.maxMessageBytes));
   }
   if (job.stop !== null) return finish(context, job, job.stop.terminal);
-  if (!outcome.ok) return finish(context, job, failed(job.uuid, failureOf(outcome.code, outcome.message)));
+  if (!outcome.ok)
+    return finish(context, job, failed(job.uuid, failureOf(outcome.code, outcome.message), outcome.code));
   enter(context, job, 'waiting');
   log(context, 'info', 'job.waiting', { jobId: job.uuid });
   submit(context);
@@ -123,7 +124,8 @@ function limitWait(context: StepContext, job: Job): void {
   const limit = serverSec < ownSec ? `the job's timeout plus ${GRACE_SEC} s` : '--max-wait-sec';
   const host = state.paused ? 'the host was paused' : 'the host was busy';
   const why = job.stage === 'pulling' ? `its image was not pulled${state.paused ? `, and ${host}` : ''}` : host;
-  stop(context, failed(job.uuid, `the benchmark did not start within ${limitSec} s (${limit}): ${why}`));
+  const error = `the benchmark did not start within ${limitSec} s (${limit}): ${why}`;
+  stop(context, failed(job.uuid, error, serverSec < ownSec ? 'timeout' : undefined));
 }
 
 /**

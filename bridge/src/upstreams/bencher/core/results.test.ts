@@ -69,3 +69,12 @@ test('a failed iteration reports no build time, and its stdout is not parsed ins
 test('a result of another shape fails the job', () => {
   expect(JSON.parse(sent(null))).toMatchObject({ event: 'failed', results: [] });
 });
+
+test.each([
+  ['timeout', 'job_timeout'],
+  ['exit_code', undefined],
+  ['memory_limit', undefined],
+])('the failure %s has the error code %s, however long the output is', (code, errorCode) => {
+  for (const iterations of [[iteration()], [iteration({ stdout: long })], Array(2_000).fill(iteration())])
+    expect(JSON.parse(sent({ iterations, failure: { code, message: 'why' } })).error_code).toBe(errorCode);
+});

@@ -2,7 +2,13 @@
  * Turns the executor's result into a terminal message within the server's size limit. A `completed` message never has
  * truncated benchmark results, because the server would record only some of the metrics and still report success.
  */
-import { type ClaimedJob, type Iteration, messageBytes, type Terminal } from '@reelhost/bencher-protocol';
+import {
+  type ClaimedJob,
+  type Iteration,
+  type JobErrorCode,
+  messageBytes,
+  type Terminal,
+} from '@reelhost/bencher-protocol';
 import type { BenchmarkIteration, BenchmarkResult } from '@reelhost/daemon/tasks/benchmark';
 import type { Measures } from './state.js';
 import { imageNameOf } from './tasks.js';
@@ -14,6 +20,11 @@ const MAX_NAME_BYTES = 1_024;
 /** Errors are cut to this length, so that even a fully escaped one fits the smallest message limit. */
 const MAX_ERROR_CHARS = 2_000;
 const CUT = '\n[truncated by reelhost]\n';
+/** The server's codes, by the code of the executor's or the broker's error. */
+const ERROR_CODES: ReadonlyMap<string | undefined, JobErrorCode> = new Map([
+  ['pull_refused', 'image_pull_refused'],
+  ['timeout', 'job_timeout'],
+]);
 
 export function measuresOf(claim: ClaimedJob): Measures {
   const { entrypoint = [], cmd = [], build_time, file_size, bmf_version } = claim.config;
@@ -22,8 +33,10 @@ export function measuresOf(claim: ClaimedJob): Measures {
   return { buildTime, fileSize: file_size === true, bmfVersion: bmf_version };
 }
 
-export function failed(job: string, error: string, results: readonly Iteration[] = []): Terminal {
-  return { event: 'failed', job, results, error: cut(error, MAX_ERROR_CHARS) };
+/** `code` is that of the executor's or the broker's error. */
+export function failed(job: string, error: string, code?: string, results: readonly Iteration[] = []): Terminal {
+  const known = ERROR_CODES.get(code);
+  return { event: 'failed', job, results, error: cut(error, MAX_ERROR_CHARS), ...(known && { error_code: known }) };
 }
 
 /** Builds the job's `completed` or `failed` message from `resultText`, the executor's result as JSON. */
@@ -42,7 +55,8 @@ export function terminalOf(job: string, resultText: string, measures: Measures, 
   }
   const completed = error === undefined ? truncateToFit({ event: 'completed', job, results }, maxBytes) : null;
   error ??= `the output is too large for a message of ${maxBytes} bytes: produce less, or raise the runner's --max-message-bytes to the server's request_body_max_bytes`;
-  return completed ?? truncateToFit(failed(job, error, results), maxBytes) ?? failed(job, error);
+  const code = result.failure?.code;
+  return completed ?? truncateToFit(failed(job, error, code, results), maxBytes) ?? failed(job, error, code);
 }
 
 /** Cuts the texts that the server does not parse until the message fits. Null if that is not enough. */

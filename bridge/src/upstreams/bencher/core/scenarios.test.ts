@@ -34,6 +34,21 @@ test('pause --now stops a running benchmark and reports it as failed; a plain pa
   expect(world.effects.filter(({ kind }) => kind === 'cancelTask')).toHaveLength(1);
 });
 
+test.each([
+  ['pull_refused', 'image_pull_refused'],
+  ['pull_failed', undefined],
+  ['not_allowed', undefined],
+])('a pull that ends with %s has the error code %s, also after a restart', (code, errorCode) => {
+  world.isPullStuck = true;
+  world.fail('failed', 'drop');
+  const job = reach(world.submit(), 'claimed');
+  world.until(() => world.tasks.size === 1);
+  for (const pull of world.tasks.values()) pull.outcome = { ok: false, code, message: 'why' };
+  world.until(() => world.count('failed') === 1);
+  world.restart();
+  expect(reach(job, 'failed')).toMatchObject({ error: 'why', errorCode });
+});
+
 describe('a result arrives once', () => {
   test("when a heartbeat's late ack follows a result that the server never read", () => {
     world.replyDelayMs = 1_500;

@@ -170,10 +170,12 @@ describe('a job that cannot start', () => {
     expect(reach(job, 'failed', 3).error).toBe(
       `the benchmark did not start within 50 s (the job's timeout plus 45 s): ${why}`,
     );
+    expect(job.errorCode).toBe('job_timeout');
   });
 
   test('fails at --max-wait-sec if that is sooner', () => {
-    expect(reach(waiting(CURRENT, { maxWaitMs: 20_000 }), 'failed', 22).error).toContain('20 s (--max-wait-sec)');
+    const job = reach(waiting(CURRENT, { maxWaitMs: 20_000 }), 'failed', 22);
+    expect(job).toMatchObject({ error: expect.stringContaining('20 s (--max-wait-sec)'), errorCode: undefined });
   });
 
   test('keeps its start deadline through a restart, and does not run after it has failed', () => {

@@ -42,7 +42,7 @@ export class ImageCache {
 
   /**
    * Returns an image from the cache, and pulls it first if it is missing.
-   * @throws TaskError `not_allowed`, `pull_failed`, `unsupported_spec`, `container_unavailable`
+   * @throws TaskError `not_allowed`, `pull_refused`, `pull_failed`, `unsupported_spec`, `container_unavailable`
    */
   async get(source: BenchmarkImage, context: PullContext): Promise<CachedImage> {
     const reference = `${this.registries.allowedOrigin(new URL(source.registry))}/${source.repository}@${source.digest}`;

@@ -33,7 +33,7 @@ export class LoadFailed extends TaskError {}
 
 /**
  * Streams an image into the engine. After a failure the caller must abort `signal`, to close the connections.
- * @throws TaskError `pull_failed`, `not_allowed`
+ * @throws TaskError `pull_refused`, `pull_failed`, `not_allowed`
  */
 export async function loadImage(engine: Engine, load: Load, signal: AbortSignal): Promise<void> {
   const archive = tar.pack();

@@ -43,7 +43,7 @@ export interface ResolvedImage {
 
 /**
  * Resolves a reference to the image for this architecture, following any multi-platform image indexes.
- * @throws TaskError `pull_failed`, `unsupported_spec`
+ * @throws TaskError `pull_refused`, `pull_failed`, `unsupported_spec`
  */
 export async function resolveImage(
   repository: Repository,

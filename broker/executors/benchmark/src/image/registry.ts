@@ -30,7 +30,7 @@ const REFUSALS: Readonly<Record<number, string>> = {
 export interface Repository {
   /**
    * Streams content, and checks its digest only after the last chunk.
-   * @throws TaskError `pull_failed`, `not_allowed`
+   * @throws TaskError `pull_refused` for a status from 400 to 499, `pull_failed`, `not_allowed`
    */
   fetch(kind: 'manifests' | 'blobs', digest: string, maxBytes: number): AsyncIterable<Buffer>;
 }
@@ -88,7 +88,8 @@ export class Registries {
       const { location } = response.headers;
       if (status < 300 || status >= 400 || location === undefined || redirects === MAX_REDIRECTS) {
         const message = [`the registry ${url.host} answered ${status}`, REFUSALS[status] ?? []].flat().join(': ');
-        throw new TaskError('pull_failed', message, { retryable: status >= 500 || status === 429 || status === 408 });
+        const code = status >= 400 && status < 500 ? 'pull_refused' : 'pull_failed';
+        throw new TaskError(code, message, { retryable: status >= 500 || status === 429 || status === 408 });
       }
       url = new URL(location, url);
     }
