@@ -114,6 +114,8 @@ test('a host of 0.16.0 works', async ({ owner }) => {
   const named = ['pause', 'resume'].map((command) => [command, 'note']);
   for (const words of [['submit', 'note', '--wait'], ['pause'], ['resume'], ...named, ['edit', '--failed'], ['reload']])
     expect({ words, ...(await host.run(...words)) }).toMatchObject({ words, code: 0 });
+  const { out } = await host.run('submit', 'note', '--name', 'mine');
+  expect(await owner.inspect(out.trim())).toMatchObject({ name: 'mine', named: true });
   expect(await host.run('jobs')).toMatchObject({ code: 0, err: expect.stringContaining('is version 0.16.0, older') });
 });
 

@@ -6,7 +6,6 @@ import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
 import { currentFolder } from '../../config/utf8-names.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { formatDuration } from '../../terminal/amounts.js';
-import { lacksCurrentRelease } from '../connect/older-host.js';
 import { findJobs, singleJobIds } from './job-ids.js';
 
 /** The flags that set a job's options. Durations are in milliseconds. */
@@ -50,8 +49,7 @@ export async function jobOptions(client: BrokerClient, flags: JobFlags): Promise
     queue,
     ...labelsOf(flags),
     name: jobName(flags.name),
-    // A broker of the previous release refuses this label, so there the name stays on this host.
-    named: (flags.name !== undefined && !lacksCurrentRelease(client.terms.brokerVersion ?? '0.0.0')) || undefined,
+    named: flags.name !== undefined || undefined,
     timeoutMs: timeoutOf(client, flags.timeout),
     ...start,
   };
