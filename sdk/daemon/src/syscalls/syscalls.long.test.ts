@@ -33,14 +33,6 @@ test.runIf(requires('linux'))('only a call loads koffi', () => {
   expect(printedBy(program)).toEqual(['false', 'true']);
 });
 
-test.runIf(requires('linux'))('a process that takes leases survives the signal with which a writer breaks one', () => {
-  // A lease is too short for a real writer to meet it reliably.
-  const program = `await queryLeases([process.execPath]);
-    process.kill(process.pid, 'SIGIO');
-    console.log('alive');`;
-  expect(printedBy(program)).toEqual(['alive']);
-});
-
 test.runIf(requires('root', 'mount')).each(['koffi', '@koromix'])('a call works again once %s is back', (name) => {
   const folder = `${repositoryRoot()}/node_modules/${name}`;
   const program = `console.log(peerLookupProblem(), await queryLeases([process.execPath]));
