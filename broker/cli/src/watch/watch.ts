@@ -124,7 +124,6 @@ class Watcher {
   async run(): Promise<number> {
     // An open connection would keep the process alive after an error.
     await this.#poll()
-      .finally(() => this.#backlog.close())
       .finally(() => this.outage.close())
       .finally(() => this.#jobs.leaveHost());
     if (this.#isStopped) return this.#stoppedCode;

@@ -34,7 +34,6 @@ function watch(count) {
     { folder: join(dir, 'in'), out: '', feed: { key: 't' }, options, reporter },
     () => undefined,
   );
-  onTestFinished(() => backlog.close());
   /** Waits for the next poll, and finishes the file that begins then. */
   const poll = async (ms = 2_000) => {
     vi.advanceTimersByTime(ms);

@@ -101,11 +101,6 @@ export class Backlog {
     return this.#files.next(running, slots);
   }
 
-  /** Call this before exiting. */
-  close(): void {
-    this.#files.close();
-  }
-
   /** Records that the watched folder or the output folder is missing. Call this instead of `next` while that lasts. */
   noteMissingFolder(running: readonly Attempt[]): void {
     this.#files.forgetListing();

@@ -1,7 +1,7 @@
 /** A program that reads a watch's events brings the next file as soon as it gets one. */
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { dir } from '../../../tests/host.js';
 import { Backlog } from '../jobs/backlog.js';
 import { WatchMemory } from '../records/memory.js';
@@ -26,7 +26,6 @@ function watch(task, report = () => undefined) {
     { folder: inFolder(), out, feed, options, reporter: { isNews: () => false, report } },
     () => undefined,
   );
-  onTestFinished(() => backlog.close());
   return backlog;
 }
 

@@ -125,14 +125,10 @@ export class DueFiles {
     if (this.#mustScan || (this.msUntilScan <= TIMER_SLACK_MS && !isNeedless)) await this.#scan(running, slots);
     const ready = await this.#choose(running, slots);
     if (ready.length === 0 && this.#mustScan) return this.next(running, slots);
-    if (this.#due.size + this.#growing.size === 0) this.close();
+    if (this.#due.size + this.#growing.size === 0) this.#search.forget();
     const others = (names: Pick<ReadonlySet<string>, 'size' | 'has'>): number =>
       names.size - [...running].filter((name) => names.has(name)).length;
     return { ready, waiting: others(this.#due) - ready.length, growing: others(this.#growing) };
-  }
-
-  close(): void {
-    this.#search.forget();
   }
 
   get #mustScan(): boolean {

@@ -2,7 +2,7 @@
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { requires } from '@reelhost/fixtures/harness';
-import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { dir } from '../../../tests/host.js';
 import { Backlog } from '../jobs/backlog.js';
 import { Records } from '../records/records.js';
@@ -69,7 +69,6 @@ describe('a watch of a large library', () => {
     });
     records.memory.addAll(records.list([]).files.map(done));
     const backlog = new Backlog(setup, () => undefined);
-    onTestFinished(() => backlog.close());
     await backlog.next(NONE, 1);
     const listings = vi.spyOn(Records.prototype, 'list');
     /** Finishes the files that begin at the next poll. */

@@ -41,7 +41,6 @@ export class OutageCount {
   /** Call it when the outage ends, and before exiting. */
   close(): void {
     if (this.#backlog === undefined) return;
-    this.#backlog.close();
     this.#backlog = undefined;
     this.left.noteOutage();
   }
