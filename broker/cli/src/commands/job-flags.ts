@@ -33,7 +33,9 @@ export function withNameFlags(command: Command, stepHelp: string, others: readon
     // The command itself refuses a long name, because the step's job must learn of that.
     .argParser((text) => (isName(text, Number.POSITIVE_INFINITY) ? text : parseName(text, MAX_STEP_NAME_BYTES)))
     .conflicts(['after', 'priority', ...others]);
-  const filling = others.includes('batch') ? ', unless each line of --batch replaces a {} in it' : '';
+  const filling = others.includes('batch')
+    ? ', unless it has {} for the line of --batch or the line number of --jsonl'
+    : '';
   const nameHelp = `what lists and notifications call the job; a gateway's operator sees it${filling}`;
   return command.option('--name <name>', nameHelp, (text) => parseName(text, MAX_JOB_NAME_BYTES)).addOption(step);
 }
