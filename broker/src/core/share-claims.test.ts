@@ -32,6 +32,14 @@ describe('the first job that lacks only shares', () => {
     expect(h.started()).toEqual(small);
   });
 
+  it('is not overtaken by the jobs that a script without resources only submits', () => {
+    const h = new Host();
+    const feeder = h.submit('t');
+    h.fill(1, 1, 2);
+    h.request(h.client({ from_job: feeder }), 'watch', { job_ids: [h.use(1)] });
+    expect(h.started()).toEqual([]);
+  });
+
   it('leaves later jobs a unit that could not hold it, even if that has fewer free shares', () => {
     const h = new Host({ a: 8, b: 8, c: 3 });
     expect(h.where(...h.fill(1, 1, 8, 2, 1, 1))).toBe('a b - c c -');
@@ -98,6 +106,14 @@ describe('no unit is kept from', () => {
     });
     expect([h.started(), h.finish(children[0]), h.finish(children[1])]).toEqual([[children[0]], [children[1]], []]);
     expect(h.finish(second)).toEqual([whole, small[0]]);
+  });
+
+  it('the jobs that two such scripts watch through an SDK, which names only `from_job`', () => {
+    const h = new Host();
+    const [first, second, , ...children] = h.fill(1, 1, 2, 1, 1);
+    for (const [at, script] of [first, second].entries())
+      h.request(h.client({ from_job: script }), 'watch', { job_ids: [children[at]] });
+    expect([h.started(), h.finish(children[0])]).toEqual([[children[0]], [children[1]]]);
   });
 
   it('a dependency of an awaited job', () => {

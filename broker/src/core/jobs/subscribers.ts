@@ -12,8 +12,8 @@ import { forgetPending, sendOutcome } from './pacing.js';
 /** Subscribes a connection to the end and the progress of an unfinished job. */
 export function watchJob(core: Core, peer: Peer, jobId: string): void {
   peer.watches.add(jobId);
-  // A wait from inside a job may cause a deadlock of steps, so let the dispatcher check for one.
-  core.dispatchWanted ||= peer.withinJob !== null;
+  // A wait from inside a job may cause a deadlock of steps, or let the job start on a kept unit.
+  core.dispatchWanted ||= peer.fromJob !== null;
   const subscribers = core.subscribers.get(jobId);
   if (subscribers === undefined) core.subscribers.set(jobId, new Set([peer]));
   else subscribers.add(peer);

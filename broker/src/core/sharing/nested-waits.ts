@@ -93,11 +93,16 @@ export function dueAwaitedJobs(core: Core): Job[] {
   return awaitedJobs(core).filter(({ state }) => state === 'available');
 }
 
-/** Like {@link dueAwaitedJobs}, but the waits of another user's clients count too. It must decide about no pause. */
+/**
+ * Like {@link dueAwaitedJobs}, but with every client whose wait could keep shares in use, so it must decide about no
+ * pause. That includes another user's client, and an SDK's client, which names its job only in `from_job`. Such a
+ * client also watches the jobs that it merely submits, so it counts only if its job, or a waiter of that, has resources.
+ */
 export function dueJobsAwaitedByAnyone(core: Core): Job[] {
-  const clients = [...core.peers.values()].filter(
-    ({ watches, withinJob }) => watches.size > 0 && withinJob !== null && runningExecution(core, withinJob),
-  );
+  const clients = [...core.peers.values()].filter(({ watches, withinJob, fromJob }) => {
+    const run = watches.size > 0 && fromJob !== null && runningExecution(core, withinJob ?? fromJob);
+    return run && (withinJob !== null || [...withEnclosingRuns(core, [run])].some(({ terms }) => terms.needs !== null));
+  });
   return awaitedJobs(core, clients).filter(({ state }) => state === 'available');
 }
 
