@@ -4,8 +4,11 @@ import { ffmpegWords, otherProgramProblem } from '../core/ffmpeg-words.js';
 import { gatewayProblem } from './sender-credential.js';
 import type { WatchConfig } from './watch-table.js';
 
-/** The keys of a `[[watch]]`, with absolute folders. */
-export type WatchSettings = Settings<WatchConfig, 'folder' | 'at_once'>;
+/** The keys of a `[[watch]]`, with absolute folders, and what the host adds to them. */
+export interface WatchSettings extends Settings<WatchConfig, 'folder' | 'at_once'> {
+  /** The arguments that each job needs, if the watch's task is a `[[task]]` of the same configuration. */
+  readonly required?: readonly string[] | undefined;
+}
 
 /** Returns the name under which the user has given a setting. */
 export type KeyNamer = (key: string) => string;
@@ -16,10 +19,15 @@ export const asFlag: KeyNamer = (key) =>
 
 export const OWN_OUT = 'the results need a folder of their own, or they would be encoded again';
 
+/** Returns the arguments of a task's job as JSON, with their placeholders. */
+export function taskArgsOf({ args, out }: WatchSettings): string {
+  return args ?? (out === undefined ? '{"file":"{in}"}' : '{"file":"{in}","out":"{out}"}');
+}
+
 /** Finds each fault that needs no disk. */
 export function* watchFaults(watch: WatchSettings, named = asKey): Generator<Fault> {
   yield* combinationFaults(watch, named);
-  const { folder, out, command, args, gateway, org } = watch;
+  const { folder, out, command, args, gateway, org, task, required = [] } = watch;
   if (out === folder) yield ['out', `is the watched folder; ${OWN_OUT}`];
   if (command !== undefined) {
     const instead = named === asKey ? 'name it in task' : 'reelhost watch FOLDER --task NAME';
@@ -32,6 +40,8 @@ export function* watchFaults(watch: WatchSettings, named = asKey): Generator<Fau
   if (args !== undefined && !/\{(?:in|name)\}/.test(args))
     yield ['args', `must name the file with {in} or {name}${unknownIn(args)}`];
   if (args?.includes('{out}') && out === undefined) yield ['args', `has {out}, which needs ${named('out')}`];
+  const missing = required.filter((name) => !Object.hasOwn(JSON.parse(taskArgsOf(watch)), name));
+  if (missing.length > 0) yield ['args', `must have "${missing.join('", "')}", which the task ${task} needs`];
   const problem = gateway === undefined ? undefined : gatewayProblem(gateway);
   if (problem !== undefined) yield ['gateway', problem];
   if (org?.trim() === '') yield ['org', 'needs the name of an organisation'];

@@ -13,6 +13,7 @@ import { modelFlags } from '../../config/model-table.js';
 import { PARENT_PIPE_VARIABLE } from '../../config/parent-pipe.js';
 import { defined, flag, type PartPlan, withOwnNames } from '../../config/part.js';
 import { planExecutors } from './executor-plan.js';
+import { plannedAttributes } from './task-attributes.js';
 
 export type { PartPlan } from '../../config/part.js';
 
@@ -58,7 +59,8 @@ export function planParts(config: UpConfig, logLevel: string, env: NodeJS.Proces
       name: `watch ${basename(watch.folder)}`,
       kind: 'watch',
       folder: watch.folder,
-      settings: watch,
+      settings:
+        watch.task === undefined ? watch : { ...watch, required: plannedAttributes(watch.task, config)['required'] },
       args: [COMMAND_FILE, 'watch', ...socketFlags, '--state-dir', config.stateDir, '--attached', watch.folder],
       stopWithinMs: STOP_WITHIN_MS,
       vital: false,

@@ -7,6 +7,7 @@ import { checkConfig } from '../../config/config.js';
 import { runShort } from '../../short-program.js';
 import { optionsOf } from '../../watch/flags.js';
 import { feedOf } from '../../watch/jobs/feed.js';
+import { checkReload } from './changes.js';
 import { changesBetween } from './host-plan.js';
 import { checkParts } from './part-check.js';
 import { planParts } from './plan.js';
@@ -53,6 +54,21 @@ test.each([
   'task = "t"',
 ])('a watch with %j has no fault', async (keys) => {
   expect(await checkParts(planOf(watch(keys)).parts)).toEqual([]);
+});
+
+test.each([
+  ['task = "t"', '', ['watch in: args must have "a", which the task t needs']],
+  ['task = "t"\nargs = { b = "{in}" }', '', ['watch in: args must have "a", which the task t needs']],
+  ['task = "t"\nargs = { a = "{in}" }', '', []],
+  ['task = "t"', 'defaults = { a = 1 }', []],
+  ['task = "of-an-executor"', '', []],
+])('a watch with %j must give its task, which has %j, each required argument', async (keys, taskKeys, faults) => {
+  expect(await checkParts(planOf(task(taskKeys) + watch(keys)).parts)).toEqual(faults);
+});
+
+test('a reload checks an unchanged watch if its task needs another argument', async () => {
+  const [before, after] = ['defaults = { a = 1 }', ''].map((keys) => planOf(task(keys) + watch('task = "t"')));
+  await expect(checkReload(before, after)).rejects.toThrow('watch in: args must have "a"');
 });
 
 test.each([

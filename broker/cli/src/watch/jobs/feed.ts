@@ -11,7 +11,7 @@ import { inspect } from '../../client/connect/connection.js';
 import { openHost } from '../../client/host/local-host.js';
 import { type JobOptions, jobName, submitter, timeoutOf } from '../../client/jobs/job-options.js';
 import { fillIn, findPreset, presetOrder } from '../../config/presets.js';
-import { asKey, watchFaults } from '../../config/watch-settings.js';
+import { asKey, taskArgsOf, watchFaults } from '../../config/watch-settings.js';
 import { ffmpegWords } from '../../core/ffmpeg-words.js';
 import { fieldsOf } from '../../core/json-fields.js';
 import { ExitCode, usage } from '../../exit-codes.js';
@@ -121,7 +121,7 @@ function longestSuffix(template: readonly string[]): string {
 }
 
 function taskFeed(task: string, options: WatchOptions): Feed {
-  const args = raw(options.args ?? (options.out === undefined ? '{"file":"{in}"}' : '{"file":"{in}","out":"{out}"}'));
+  const args = raw(taskArgsOf(options));
   const hasOut = args.text.includes('{out}');
   const named = namerOf(options);
   const addUses = named === asKey ? (name: string): string => `add "${name}" to uses` : undefined;
