@@ -23,10 +23,16 @@ const SIGNALLED = 128;
 
 /**
  * Runs a script with `args` as its parameters, never as part of its text.
+ * @param variables values that other users must not see, as they can see parameters
  * @throws the reason of `signal`, or the error of the start
  */
-export function runScript(script: string, args: readonly string[], signal?: AbortSignal): Promise<ScriptEnd> {
-  const env = { PATH: systemPath(), LC_ALL: 'C' };
+export function runScript(
+  script: string,
+  args: readonly string[],
+  signal?: AbortSignal,
+  variables: Readonly<Record<string, string>> = {},
+): Promise<ScriptEnd> {
+  const env = { ...variables, PATH: systemPath(), LC_ALL: 'C' };
   const options = { cwd: '/', env, signal, killSignal: 'SIGKILL' } as const;
   return new Promise((resolve, reject) => {
     const child = execFile('/bin/sh', ['-c', script, 'sh', ...args], options, (error, _, stderr) => {

@@ -1,4 +1,5 @@
 /** What `up --check`, `reload` and `doctor` say about the settings of watches and tasks, and which changes restart them. */
+import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
@@ -99,6 +100,22 @@ test.each([
   writeFileSync(join(dir, 'token'), 'a-token', { mode: 0o600 });
   const faults = await checkParts(planOf(text).parts);
   expect(faults.map((each) => each.replace('task t: ', ''))).toEqual([fault]);
+});
+
+test.each([
+  ['token_file = "token"', []],
+  ['token_file = "gone"', [expect.stringMatching(/^watch in: the file of token_file cannot be read/)]],
+  ['token_file = "token"\nca_file = "token"', [expect.stringMatching(/^watch in: ca_file: .* no PEM certificate/)]],
+])('checks the files of a watch with %j', async (keys, faults) => {
+  writeFileSync(join(dir, 'token'), 'a-token', { mode: 0o600 });
+  const table = watch(`out = "/out"\npreset = "audio"\ngateway = "https://g.invalid"\n${keys}`);
+  expect(await checkParts(planOf(table).parts)).toEqual(faults);
+});
+
+test('does not wait for a token in a pipe, which would block a running host', async () => {
+  execFileSync('mkfifo', [join(dir, 'pipe')]);
+  const tables = sent('') + watch(`${ENCODE}\ngateway = "https://g.invalid"`);
+  expect(await checkParts(planOf(tables.replaceAll('"token"', '"pipe"')).parts)).toEqual([]);
 });
 
 test('checks twenty tasks and a fleet task without another Node', async () => {
