@@ -24,3 +24,14 @@ it.each([
   await new Backlog(setup, () => undefined).next(new Set(), 0);
   expect(lines.join().match(/--retry|touch/g)).toEqual([advice, advice]);
 });
+
+it.each([
+  ['skipped', 'it is a folder; add --subfolders', 'add subfolders = true'],
+  ['failed', 'a.mp4 is incomplete; --allow-damaged encodes what is readable', '; allow_damaged = true encodes'],
+  ['failed', 'the disk is full (--chunk off needs half the space)', '(chunk = "off" needs'],
+])('a [[watch]] names the key for a %s file, and any other watch the flag: %s', (event, reason, advice) => {
+  const lines = [];
+  vi.spyOn(terminal, 'print').mockImplementation((line) => lines.push(line));
+  for (const listener of ['up', 'terminal']) new Reporter(listener).report({ event, file: 'a', job: 'j', reason });
+  expect(lines).toEqual([expect.stringContaining(advice), expect.stringContaining(reason)]);
+});

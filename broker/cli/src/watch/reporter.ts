@@ -109,13 +109,18 @@ export class Reporter {
   }
 }
 
-export function skippedText({ file, reason }: Skipped): string {
-  return `${file} is skipped: ${reason}`;
+/** @param isConfigured whether the watch's settings come from a `[[watch]]` */
+export function skippedText({ file, reason }: Skipped, isConfigured = false): string {
+  return `${file} is skipped: ${isConfigured ? withKeys(reason) : reason}`;
 }
 
-/** Rewords why a file is skipped for a `[[watch]]`, whose owner writes keys. */
+/** Rewords why a file is skipped or has failed for a `[[watch]]`, whose owner writes keys. */
 function withKeys(reason: string): string {
-  return reason.replace(/--subfolders$/, 'subfolders = true').replace(/^--ext|--ext$/, 'the key ext');
+  return reason
+    .replace(/--subfolders$/, 'subfolders = true')
+    .replace(/^--ext|--ext$/, 'the key ext')
+    .replace('--allow-damaged encodes', 'allow_damaged = true encodes')
+    .replace('--chunk off needs', 'chunk = "off" needs');
 }
 
 /**
@@ -135,7 +140,7 @@ function formatEvent(event: WatchEvent, isOfHost: boolean): string {
     case 'unnamed':
       return `${event.file} is skipped, because its name is not UTF-8; rename it`;
     case 'skipped':
-      return skippedText(isOfHost ? { ...event, reason: withKeys(event.reason) } : event);
+      return skippedText(event, isOfHost);
     case 'begins': {
       const renamed = event.outName === undefined ? '' : ` as ${event.outName}, because another file has its name`;
       const note = event.note === undefined ? '' : `; ${event.note}`;
@@ -151,7 +156,7 @@ function formatEvent(event: WatchEvent, isOfHost: boolean): string {
       return `${event.file} is done${isPlain ? '' : ` as ${made}`}: ${formatSize(bytes)}, ${formatDuration(event.durationMs)}`;
     }
     case 'failed':
-      return `${event.file} failed: ${event.reason} (its log: reelhost jobs ${event.job.slice(0, 8)} --log)`;
+      return `${event.file} failed: ${isOfHost ? withKeys(event.reason) : event.reason} (its log: reelhost jobs ${event.job.slice(0, 8)} --log)`;
     case 'warning':
       return `${event.file}: ${event.message}`;
     case 'waiting':

@@ -152,7 +152,7 @@ function mark(plan: Plan, dryRun: boolean, taskWarning: string | undefined): voi
     ...unreadable.map(
       ({ file, reason }) => `warning: ${file} is not marked, because ${reason}; make it readable, and mark again`,
     ),
-    ...folders.map(skippedText),
+    ...folders.map((each) => skippedText(each, setup.options.isConfigured)),
     ...(taskWarning === undefined ? [] : [taskWarning]),
   ];
   try {
