@@ -19,9 +19,10 @@ describe.runIf(requires('python')).concurrent('a running host', () => {
     await submit('a');
     await submit('b');
     const whole = await submit('c', 2);
-    await submit('d');
-    await ran('a 0', 'b 1', 'd 1');
-    expect((await owner.run('status')).out).toContain('gpu, 3 of 4 in use; free: 0\n');
+    const later = await submit('d');
+    await ran('a 0', 'b 1');
+    expect((await owner.inspect(later)).waiting.jobs).toEqual([whole]);
+    expect((await owner.run('status')).out).toContain('gpu, 2 of 4 in use; free: 0, 1\n');
     owner.write('a');
     await ran('a 0', 'b 1', 'c 0', 'd 1');
     expect((await owner.job(whole)).units).toEqual({ gpu: ['0'] });
