@@ -32,7 +32,8 @@ export class CommandMaker {
   hostCommand(name: string, summary: string, examples = ''): Command {
     return this.command(name, summary, examples)
       .option('--socket <path>', "the broker's socket (TAY_SOCKET_PATH)")
-      .option('--state-dir <dir>', 'the state directory (REELHOST_STATE_DIR)');
+      .option('--state-dir <dir>', 'the state directory (REELHOST_STATE_DIR)')
+      .hook('preAction', warnOfUnusableKey);
   }
 
   /**
@@ -41,4 +42,14 @@ export class CommandMaker {
   get color(): boolean | undefined {
     return this.program.getOptionValueSource('color') === 'cli' ? (this.program.opts()['color'] as boolean) : undefined;
   }
+}
+
+/** Warns if the command cannot know the state directory, because it would show another host's jobs and log in silence. */
+export async function warnOfUnusableKey(command: Command): Promise<void> {
+  const { configPath, hasUnusableKey, stateDirPath } = await import('../config/paths.js');
+  const options = command.opts<PathFlags & { config?: string }>();
+  if (!hasUnusableKey(options)) return;
+  const { printNotice } = await import('../terminal/terminal.js');
+  const problem = `the state_dir of ${configPath(options.config)} cannot be used`;
+  printNotice(`warning: ${problem}, so this command may use ${stateDirPath(options)}; see: reelhost up --check`);
 }

@@ -3,7 +3,7 @@ import { InvalidArgumentError, Option } from 'commander';
 import type { QueueFlag } from '../host/named-pause.js';
 import type { PauseOptions } from '../host/pause.js';
 import { parseCount, parseDurationMs, parsePast } from '../terminal/flag-values.js';
-import type { CommandMaker, PathFlags } from './command-maker.js';
+import { type CommandMaker, type PathFlags, warnOfUnusableKey } from './command-maker.js';
 import { parseQueue } from './filter-flags.js';
 import { declareStatus } from './query-commands.js';
 
@@ -154,6 +154,7 @@ export function declareHostCommands(maker: CommandMaker): void {
     .description('Empty the source cache. Running jobs are not affected.')
     .option('--state-dir <dir>', 'the state directory (REELHOST_STATE_DIR)')
     .option('--json', 'print JSON')
+    .hook('preAction', warnOfUnusableKey)
     .action(async (options: PathFlags & { json?: boolean }) => {
       maker.end((await import('../host/cache-command.js')).clearCache(options));
     });

@@ -79,6 +79,16 @@ test('what is added while `up` is down is there when it starts, and a stopped ho
   expect(await json(owner, 'status')).toMatchObject({ stateDir: `${owner.dir}/own`, state: 'not_running' });
 });
 
+test('a command warns when it reads the default directory because the key cannot be used', async ({ owner }) => {
+  const warning = `cannot be used, so this command may use ${owner.places.stateDir};`;
+  owner.configure('state_dir = /no/quotes\n');
+  for (const command of ['paths', 'status', 'jobs', 'logs', 'schedules list', 'cache clear', 'pause'])
+    expect((await owner.run(...command.split(' '))).err, command).toContain(warning);
+  expect((await owner.run('paths', '--state-dir', 'flag')).err).toBe('');
+  owner.configure(`${KEY}not TOML`);
+  expect((await owner.run('paths')).err).toBe('');
+});
+
 test("a job's commands reach its own host, and the gateway's folder stays", async ({ owner }) => {
   const seenBy = async (flags: string[], ...job: string[]) => {
     const { out, err } = await owner.run('submit', ...flags, '--follow', ...job);

@@ -7,21 +7,13 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { takeStateFolder } from '@reelhost/daemon/fs/private-folder';
 import { MAX_NOTE_CHARS } from '@reelhost/daemon/host/host-files';
 import { readGate } from '@reelhost/daemon/pauses/work-gate';
-import { isUpRunning } from '../client/connect/next-broker.js';
 import { refuseOldHost, rereadGate } from '../client/health/broker-status.js';
 import { locateNamedHost } from '../client/host/locate-host.js';
 import { readLiveBridges } from '../client/state-dir/bridge-status.js';
 import { isOtherUsersHost, isOtherUsersSharedSocket } from '../client/state-dir/member-view.js';
 import { type PauseChange, writePause } from '../client/state-dir/work-gate.js';
-import {
-  configuredStateDir,
-  hasUnusableKey,
-  type PathOptions,
-  type RunningHost,
-  runningHost,
-} from '../config/paths.js';
+import { configuredStateDir, type PathOptions, type RunningHost, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { printNotice } from '../terminal/terminal.js';
 
 const HEARD_WITHIN_MS = 5_000;
 const POLL_MS = 100;
@@ -38,10 +30,6 @@ export async function findHost(given: PathOptions, mayBeNew = false): Promise<Ru
   const options = await locateNamedHost(given);
   const host = runningHost(options);
   refuseMember(host);
-  if (hasUnusableKey(options) && !isUpRunning(host.stateDir)) {
-    const warning = `the state_dir of ${host.config} cannot be used, so this applies only to ${host.stateDir}`;
-    printNotice(`warning: ${warning}; see: reelhost up --check`);
-  }
   const isNamed = options.stateDir !== undefined || configuredStateDir(host.config) === host.stateDir;
   if (isNamed || (mayBeNew && host.hint === null) || existsSync(host.stateDir)) return host;
   const advice = host.hint ?? 'name the state directory of yours with --state-dir';

@@ -70,7 +70,7 @@ test('a broken configuration does not prevent a pause, but causes a warning', as
   mkdirSync(owner.places.stateDir, { recursive: true });
   for (const config of ['state_dir = 1\n', 'state_dir = "~/own\n']) {
     owner.configure(config);
-    expect(await owner.run('pause')).toMatchObject({ code: 0, err: expect.stringContaining('applies only to') });
+    expect(await owner.run('pause')).toMatchObject({ code: 0, err: expect.stringContaining('cannot be used') });
     expect(readGate(owner.places.stateDir).code).toBe('owner');
     expect(await owner.run('resume')).toMatchObject({ code: 0 });
   }
