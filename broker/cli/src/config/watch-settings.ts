@@ -40,6 +40,9 @@ export function* watchFaults(watch: WatchSettings, named = asKey): Generator<Fau
   if (args !== undefined && !/\{(?:in|name)\}/.test(args))
     yield ['args', `must name the file with {in} or {name}${unknownIn(args)}`];
   if (args?.includes('{out}') && out === undefined) yield ['args', `has {out}, which needs ${named('out')}`];
+  // As text, such a word would give the results of all files one name.
+  const [likeOut] = (out !== undefined && !args?.includes('{out}') && args?.match(/\{out[\w-]*\}/i)) || [];
+  if (likeOut !== undefined) yield ['args', `must name the result with {out}; ${likeOut} is no placeholder here`];
   const missing = required.filter((name) => !Object.hasOwn(JSON.parse(taskArgsOf(watch)), name));
   if (missing.length > 0) yield ['args', `must have "${missing.join('", "')}", which the task ${task} needs`];
   const problem = gateway === undefined ? undefined : gatewayProblem(gateway);
