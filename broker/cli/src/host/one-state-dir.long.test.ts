@@ -152,6 +152,15 @@ test('waiting jobs and schedules in the default directory are named, and the adv
   expect(await json(owner, 'status')).toMatchObject({ stateDir: `${owner.dir}/own`, up: { alive: true } });
 });
 
+test('pauses in the default directory are named, although nothing waits there', async ({ owner }) => {
+  const { stateDir } = owner.places;
+  await owner.ok('pause', '--state-dir', stateDir);
+  await owner.ok('pause', '--state-dir', stateDir, '--queue', 'night');
+  owner.configure(KEY);
+  expect((await owner.run('submit', '--wait', '--', 'true')).err).toContain(`${stateDir} has 2 pauses`);
+  await stop(owner);
+});
+
 test('a watch that was started by hand keeps its records when the key appears', async ({ owner }) => {
   const once = (...flags: string[]) => owner.run(...WATCH, '--once', ...flags);
   const former = join(owner.places.stateDir, 'watched');

@@ -1,8 +1,10 @@
 /**
- * Finds work that `state_dir` hides: the jobs and schedules of the default state directory. They date from before the
- * key was set, or from a host on demand of a release up to 0.16.0, which ignored the key.
+ * Finds work that `state_dir` hides: the jobs, schedules and pauses of the default state directory. They date from
+ * before the key was set, or from a host on demand of a release up to 0.16.0, which ignored the key.
  */
 import { dirname, join } from 'node:path';
+import { readNamedPauses } from '@reelhost/daemon/pauses/named-pauses';
+import { readGate } from '@reelhost/daemon/pauses/work-gate';
 import { commandLine } from '@reelhost/protocol/internal';
 import { configuredStateDir, defaultStateDir, type HostPaths, hasJournal } from '../../config/paths.js';
 import { count } from '../../terminal/amounts.js';
@@ -26,8 +28,23 @@ export async function strandedWork({
 }: Omit<HostPaths, 'mode'>): Promise<StrandedWork | undefined> {
   const usual = defaultStateDir();
   if (usual === stateDir || configuredStateDir(config) !== stateDir) return undefined;
-  if (!hasJournal(usual) || isUpRunning(usual)) return undefined;
-  const left = await withJournal(usual, async (client) => {
+  if (isUpRunning(usual)) return undefined;
+  const work = hasJournal(usual) ? await waitingWork(usual) : [];
+  if (work === undefined) return undefined;
+  const pauses = readNamedPauses(usual).length + Number(readGate(usual).code === 'owner');
+  const left = [...work, ...(pauses > 0 ? [count(pauses, 'pause')] : [])];
+  if (left.length === 0) return undefined;
+  // Name a socket too, because that directory's own is usually the one on which this host listens.
+  const flags = commandLine(['--state-dir', usual, '--socket', join(dirname(socket), 'old.sock')]);
+  return {
+    message: `${usual} has ${left.join(' and ')}, which this host ignores, because its state_dir is ${stateDir}`,
+    fix: `list them with "reelhost jobs", "reelhost schedules list" and "reelhost status", and add these flags to each command: ${flags}`,
+  };
+}
+
+/** Describes a journal's waiting jobs and schedules. Returns undefined if a broker holds it. */
+function waitingWork(stateDir: string): Promise<string[] | undefined> {
+  return withJournal(stateDir, async (client) => {
     const states = Object.entries((await inspect(client, 'stats')).data.journal.jobs);
     const jobs = states.reduce((sum, [state, number]) => (ENDED.includes(state) ? sum : sum + number), 0);
     const { length: schedules } = await readSchedules(client);
@@ -36,11 +53,4 @@ export async function strandedWork({
       ...(schedules > 0 ? [count(schedules, 'schedule')] : []),
     ];
   }).catch(() => ['a journal that cannot be read']);
-  if (left === undefined || left.length === 0) return undefined;
-  // Name a socket too, because that directory's own is usually the one on which this host listens.
-  const flags = commandLine(['--state-dir', usual, '--socket', join(dirname(socket), 'old.sock')]);
-  return {
-    message: `${usual} has ${left.join(' and ')}, which this host does not run, because its state_dir is ${stateDir}`,
-    fix: `list them with "reelhost jobs" and "reelhost schedules list", and add these flags to each command: ${flags}`,
-  };
 }
