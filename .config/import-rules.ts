@@ -144,7 +144,18 @@ const UPSTREAM = /^(?:bridge\/src\/upstreams\/([\w-]+)\/|@reelhost\/([\w-]+)-pro
 
 /** Folders from low to high. A file imports only from its own folder and lower ones. Other files may import all. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
-  'broker/src/core/': ['model', 'jobs', 'sharing', 'steps', 'dispatch', 'handlers', 'sessions', 'schedules', 'peers'],
+  'broker/src/core/': [
+    'model',
+    'jobs',
+    'sharing',
+    'steps',
+    'dispatch',
+    'gpus',
+    'handlers',
+    'sessions',
+    'schedules',
+    'peers',
+  ],
   'broker/cli/src/': ['core', 'terminal', 'config', 'client'],
   'broker/cli/src/client/': ['caller', 'state-dir', 'connect', 'jobs', 'health', 'host', 'progress', 'steps'],
   'broker/cli/src/up/': ['os', 'plan', 'components', 'guest', 'notify', 'host'],

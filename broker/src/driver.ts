@@ -30,6 +30,7 @@ import { type Effect, type Engine, hasNoRecords, type Input, type Settings } fro
 import { CrashPoint } from './crash-point.js';
 import { Effects } from './effects.js';
 import { now } from './entropy.js';
+import { GpuReader } from './gpus/gpu-reader.js';
 import type { Housekeeping } from './guards/housekeeping.js';
 import { Intake } from './intake.js';
 import type { Journal } from './journal/journal.js';
@@ -96,6 +97,7 @@ export class Driver {
   readonly #connections = new Map<number, Connection>();
   /** Connections with requests that are left for a later commit batch. */
   readonly #held = new Set<Connection>();
+  readonly #gpus = new GpuReader();
   readonly #intake: Intake;
   readonly #effects: Effects;
   readonly #lateReplies: LateReplies;
@@ -129,6 +131,7 @@ export class Driver {
     );
     this.#effects = new Effects({
       ...{ ...connections, journal, directories, orders, output, lateReplies: this.#lateReplies },
+      gpus: this.#gpus,
       onCongested: () => {
         this.#unread.check();
         this.plan();
@@ -344,6 +347,7 @@ export class Driver {
   /** Closes all connections now. Uncommitted work is dropped. */
   abandon(): void {
     if (this.#mode !== 'stopped') this.#enter('stopped');
+    this.#gpus.close();
     clearInterval(this.#pollTimer);
     clearTimeout(this.#timer);
     for (const connection of this.#connections.values()) connection.end();

@@ -2,9 +2,11 @@
  * Carries out the core's effects once the journal writes of their commit batch are durable. Each connection gets all
  * messages of a commit batch in one write.
  */
+
 import { fullDiskCode } from '@reelhost/protocol/internal';
 import type { Connections } from './connections.js';
 import { type Effect, putSecrets } from './core/index.js';
+import type { GpuReader } from './gpus/gpu-reader.js';
 import type { Journal } from './journal/journal.js';
 import type { LateReplies } from './late-replies.js';
 import type { Connection } from './socket/connection.js';
@@ -15,8 +17,9 @@ import type { SessionDirectories } from './state/session-directories.js';
 export interface EffectParts extends Connections {
   readonly journal: Pick<Journal, 'readArgs'>;
   readonly directories: SessionDirectories;
-  readonly output: Pick<OutputStore, 'write' | 'changed' | 'remove'> | undefined;
+  readonly output: Pick<OutputStore, 'write' | 'changed' | 'remove' | 'noteGpuPeak'> | undefined;
   readonly orders: CommandOrders | undefined;
+  readonly gpus: Pick<GpuReader, 'read'>;
   readonly lateReplies: LateReplies;
   /** Called when much unread data has piled up for a peer. */
   readonly onCongested: () => void;
@@ -89,6 +92,12 @@ export class Effects {
         return this.#removeDirectory(effect.sessionId);
       case 'unpinSession':
         return this.#unpin(effect.sessionId, effect.jobId);
+      case 'readGpus':
+        return void this.parts.gpus
+          .read(effect.query)
+          .then((reading) => this.parts.take({ kind: 'gpusRead', reading }));
+      case 'noteGpuPeak':
+        return this.parts.output?.noteGpuPeak(effect);
       case 'closeOrder':
         return this.parts.orders?.close(effect.jobId);
       case 'removeJobFiles':

@@ -47,6 +47,10 @@ export class CoreBench {
   /** Ids of the jobs whose executor has marked that it is ending their program. */
   readonly ending = new Set<string>();
   readonly closedOrders: string[] = [];
+  /** The queries of `nvidia-smi` that the core has asked for. {@link readGpus} answers one. */
+  readonly gpuQueries: unknown[] = [];
+  /** The stored peak of each job's GPU memory, in bytes. */
+  readonly gpuPeaks = new Map<string, number>();
   /** What each connection was sent, in order. */
   readonly sent = new Map<number, Sent[]>();
   /** The reply to the `hello` of each connection. */
@@ -214,6 +218,11 @@ export class CoreBench {
     return data as Record<string, unknown>;
   }
 
+  readGpus(reading: Extract<Input, { kind: 'gpusRead' }>['reading']): void {
+    this.#take({ kind: 'gpusRead', reading });
+    this.turn();
+  }
+
   /** Ends the turn: records become durable, effects are carried out. */
   turn(): void {
     const { records, effects } = this.#engine.endTurn();
@@ -234,6 +243,7 @@ export class CoreBench {
   crash(downMs = 10, wallMs = downMs): void {
     this.#wall += wallMs;
     this.#mono += downMs;
+    this.gpuQueries.length = 0;
     this.#generation++;
     this.sent.clear();
     this.#engine = this.#newEngine();
@@ -256,6 +266,8 @@ export class CoreBench {
       this.#deliver(effect.to, effect.head + (effect.job.args ?? this.#journal.readArgs(effect.job)) + effect.tail);
     } else if (effect.kind === 'log') this.events.push({ event: effect.event, ...effect.fields });
     else if (effect.kind === 'closeOrder') this.closedOrders.push(effect.jobId);
+    else if (effect.kind === 'readGpus') this.gpuQueries.push(effect.query);
+    else if (effect.kind === 'noteGpuPeak') this.gpuPeaks.set(effect.jobId, effect.peak.bytes);
     else if (effect.kind === 'unpinSession') {
       this.unpins.push((errorCode) => {
         if (errorCode === null) this.pinned.delete(effect.sessionId);

@@ -4,6 +4,7 @@
  * The driver (../driver.ts), which does the core's I/O, commits the records in one transaction before it carries out
  * the effects, in order. So no peer sees a change before it is durable.
  */
+import type { GpuQuery } from '@reelhost/daemon/gpus/listing';
 import type { Hold } from './model/hold.js';
 import type { Job, Secrets } from './model/job.js';
 import type { ConnectionId, OpLists } from './model/peer.js';
@@ -58,6 +59,10 @@ export type Effect =
   | { readonly kind: 'removeJobFiles'; readonly jobId: string; readonly task: string }
   /** Turns pinned sources into copies and reports `sessionUnpinned`. */
   | { readonly kind: 'unpinSession'; readonly sessionId: string; readonly jobId: string }
+  /** Asks `nvidia-smi`, and reports `gpusRead`. */
+  | { readonly kind: 'readGpus'; readonly query: GpuQuery }
+  /** Stores the most GPU memory that the run which began at `since` has been seen to use. */
+  | { readonly kind: 'noteGpuPeak'; readonly jobId: string; readonly peak: { since: number; bytes: number } }
   /** Removes the directory and reports `directoryRemoved`. */
   | { readonly kind: 'removeSessionDirectory'; readonly sessionId: string }
   | {

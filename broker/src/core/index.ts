@@ -5,6 +5,7 @@
 export { type Effect, hasNoRecords, noRecords, type Records } from './effects.js';
 export { withheldBytes } from './jobs/pacing.js';
 export { putSecrets } from './jobs/secret-placeholders.js';
+export type { GpuReading, SeenProgram } from './model/gpus.js';
 export { Hold } from './model/hold.js';
 export type { HostProcess } from './model/identity.js';
 export {

@@ -2,10 +2,12 @@
 
 import { type Inspect, JOB_STATES, SESSION_STATES, wholeOfQueue } from '@reelhost/protocol';
 import type { StatsView } from '@reelhost/protocol/internal';
+import { gpusView } from './dispatch/card-views.js';
 import { heldWaiters } from './dispatch/held-waiters.js';
 import { pausesView } from './dispatch/named-pauses.js';
 import { stuckWork } from './dispatch/stuck-work.js';
 import { resourcesView, waitingView } from './dispatch/waiting.js';
+import { refreshCards } from './gpus/readings.js';
 import { isHidden, mayAccess, withoutHiddenIds } from './jobs/access.js';
 import {
   errorText,
@@ -31,6 +33,7 @@ import type { JobPage } from './ports.js';
 import { inspectedSchedules } from './schedules/views.js';
 import { ENVELOPE_BYTES, LIMIT_KEYS } from './settings.js';
 import { hasRunningWork } from './sharing/budget.js';
+import { awaitsCards } from './sharing/card-holders.js';
 import { takenSlots } from './sharing/coordinators.js';
 import { heldSlots } from './sharing/held-slots.js';
 import { countNeededJobs } from './sharing/nested-waits.js';
@@ -80,6 +83,9 @@ export function inspect(core: Core, peer: Peer, request: Inspect): void {
       return showHost(statsText(core));
     case 'resources':
       return showHost(JSON.stringify(resourcesView(core)));
+    case 'gpus':
+      refreshCards(core);
+      return showHost(JSON.stringify(gpusView(core) ?? null));
     case 'runtimes':
       return showHost(runtimesText(core, '', heldWaiters(core)));
     case 'job':
@@ -254,6 +260,7 @@ function statsText(core: Core): string {
       [...core.holds.values()].some(({ run }) => run.terms.needs?.exclusive),
     host_busy: hasRunningWork(core) || core.sessions.size > 0,
     awaited_tasks: [...awaited],
+    ...(core.gpus.fault !== null && awaitsCards(core) && { gpu_fault: core.gpus.fault }),
     ...(waitingParts > 0 && { waiting_parts: waitingParts }),
     ...(needed > 0 && { needed_jobs: needed }),
     ...(neededByDrain > 0 && { needed_by_drain: neededByDrain }),

@@ -7,6 +7,7 @@ import type { PauseTarget } from '@reelhost/daemon/pauses/pause-target';
 import { type ErrorCode, encodeError, quote, type Request } from '@reelhost/protocol';
 import { type Effect, noRecords } from './effects.js';
 import type { Execution } from './model/execution.js';
+import { Gpus } from './model/gpus.js';
 import type { Hold, HoldWaiter } from './model/hold.js';
 import type { Job } from './model/job.js';
 import { type Needs, Policy } from './model/needs.js';
@@ -93,6 +94,7 @@ export class Core {
   /** The timer of the next check for jobs that deadlock each other, or null if no check is scheduled. */
   deadlockCheck: Timer | null = null;
   policy: Policy;
+  readonly gpus = new Gpus();
   /** Whether `reelhost pause` or a `[guest]` rule has paused the host. */
   isPaused: boolean;
   /** The tasks, executors and queues that the owner has paused by name. */

@@ -12,11 +12,13 @@ import { dispatch } from './dispatch/dispatch.js';
 import { sessionUnpinned } from './dispatch/pinned-sources.js';
 import { ownerDisconnected, restoreOwners } from './dispatch/step-owners.js';
 import { type Effect, noRecords, type Records } from './effects.js';
+import { followCards, gpusRead } from './gpus/readings.js';
 import { clientLeft } from './handlers/client-holds.js';
 import { jobEnded } from './jobs/end-watch.js';
 import { bytesTaken } from './jobs/pacing.js';
 import { recordTaskName } from './jobs/task-names.js';
 import type { Execution } from './model/execution.js';
+import type { GpuReading } from './model/gpus.js';
 import type { ConnectionId, Peer } from './model/peer.js';
 import type { Schedule } from './model/schedule.js';
 import { CLOCK_STEP_MS, type Moment } from './model/timers.js';
@@ -66,6 +68,7 @@ export type Input =
   /** A full disk or a journal problem makes the broker refuse new work. `degraded: null` ends that state. */
   | { readonly kind: 'degraded'; readonly degraded: Degraded | null }
   | { readonly kind: 'spaceMeasured'; readonly freeBytes: number }
+  | { readonly kind: 'gpusRead'; readonly reading: GpuReading }
   | { readonly kind: 'gateChanged' }
   /** The broker stops: it takes no new work and starts nothing. */
   | { readonly kind: 'drain' }
@@ -145,6 +148,8 @@ export class Engine {
         return directoryRemoved(core, input.sessionId);
       case 'spaceMeasured':
         return spaceMeasured(core, input.freeBytes);
+      case 'gpusRead':
+        return gpusRead(core, input.reading);
       case 'degraded':
         core.degraded = input.degraded;
         core.dispatchWanted = true;
@@ -183,6 +188,7 @@ export class Engine {
   endTurn(): { readonly records: Records; readonly effects: readonly Effect[] } {
     const core = this.#core;
     dispatch(core);
+    followCards(core);
     continueClosing(core);
     for (const job of core.records.jobs) recordTaskName(core, job);
     core.repliedChars = 0;

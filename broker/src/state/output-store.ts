@@ -6,11 +6,13 @@
  * The command executor writes its files itself, so sizes come from the disk. The directory is listed only when it has
  * changed, and a job is measured only while it runs and once after that. A job that prints nothing costs nothing here.
  */
+
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
+import { writePeakMemory } from '@reelhost/daemon/output/peak-memory';
 import { pathOf, piecesIn, REMOVED, removePiece } from '@reelhost/daemon/output/pieces';
 import { freeUnreplayable, isUnreplayable } from '@reelhost/daemon/output/unreplayable';
 import { OutputWriter } from '@reelhost/daemon/output/writer';
@@ -101,6 +103,10 @@ export class OutputStore implements MaintenanceTask {
     writer.write(stream, Buffer.from(data, 'base64'), offset);
     if (wasWhole && writer.problem !== undefined)
       this.log.warn({ event: 'job.log', jobId: source.jobId, msg: `output is not kept: ${writer.problem}` });
+  }
+
+  noteGpuPeak({ jobId, peak }: Extract<Effect, { kind: 'noteGpuPeak' }>): void {
+    writePeakMemory(this.directory, jobId, peak, 'peak-gpu-memory');
   }
 
   /** Makes the next scan recheck a job's output. Call it when the job starts again or retention has forgotten it. */

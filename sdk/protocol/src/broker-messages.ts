@@ -254,6 +254,8 @@ export interface Execute extends Base<'execute'> {
   readonly uses?: ResourceCounts;
   /** The units that the execution holds, for each resource that has named units. */
   readonly units?: ResourceUnits;
+  /** Set if the units of `gpu` are NVIDIA cards of this host, which it has either found or been told of. */
+  readonly cards?: 'found' | 'declared';
   /** The job's dependencies, in the order of the option `after`. Present exactly if `hello` had `after_results`. */
   readonly after?: readonly DependencyView[];
   readonly exclusive?: boolean;

@@ -95,6 +95,7 @@ export function readPush(envelope: Envelope): Push | undefined {
       const umask = envelope.value('umask');
       const uses = envelope.value('uses');
       const units = envelope.value('units');
+      const cards = envelope.value('cards');
       const after = envelope.value('after');
       const stepRules = envelope.value('step_rules');
       const sessionId = envelope.value('session_id');
@@ -116,6 +117,7 @@ export function readPush(envelope: Envelope): Push | undefined {
         ...(typeof umask === 'number' ? { umask } : {}),
         ...(isObject(uses) ? { uses: uses as ResourceCounts } : {}),
         ...(isObject(units) ? { units: units as ResourceUnits } : {}),
+        ...(cards === 'found' || cards === 'declared' ? { cards } : {}),
         ...(Array.isArray(after) ? { after: after.map(readDependency) } : {}),
         ...(envelope.value('exclusive') === true ? { exclusive: true } : {}),
         ...(envelope.value('foreign') === true ? { foreign: true } : {}),

@@ -108,6 +108,10 @@ export const BROKER_FAILURES = {
   secrets_lost: { retryable: true, meaning: 'the secrets of the job did not come again after a restart; it never ran' },
   dependency_failed: { retryable: false, meaning: 'a job that it depends on failed or was cancelled; it never ran' },
   deadlock: { retryable: false, meaning: 'the step could never start, or needs resources that its parent lacks' },
+  no_resource: {
+    retryable: false,
+    meaning: 'the job asks for GPUs that the host has turned out to lack; it never ran',
+  },
   step_unfinished: {
     retryable: false,
     meaning: 'the job ended without waiting for one of its steps, or without its output',

@@ -1,5 +1,6 @@
 /** Declares and validates the owner's rules for sharing a host: the broker's `--policy` file, and a job's `uses`. */
 import { isBoundedText } from './envelope.js';
+import { namesGpus, withoutGpus } from './gpu-resources.js';
 import {
   MAX_KEY_BYTES,
   MAX_NAMED_UNITS,
@@ -116,6 +117,11 @@ export interface HostPolicy {
   readonly resources?: ResourceCounts | undefined;
   /** Further resources, whose units have names. */
   readonly units?: Readonly<Record<string, UnitShares>> | undefined;
+  /**
+   * Lets the broker ask the program `nvidia_smi` for the host's cards, of which it uses those in `visible_devices`.
+   * They provide `gpu` and `gpu_gib`, unless the policy declares either.
+   */
+  readonly gpus?: { readonly nvidia_smi: string; readonly visible_devices?: string | undefined } | undefined;
   /** How many jobs of a queue may run at once, by its name. An entry overrides the broker's `--queue`. */
   readonly queues?: Readonly<Record<string, number>> | undefined;
   /** The rules by task key. `retries` is the default for jobs that specify none. */
@@ -242,9 +248,14 @@ const KEYS = {
 /** Checks a parsed policy file. Returns an error message if it is invalid. */
 export function readPolicy(value: unknown): HostPolicy | string {
   if (!isTable(value)) return 'the policy must be an object';
-  const { resources: given = {}, units = {}, queues = {}, tasks = {}, executors = {}, ...rest } = value;
+  const { resources: given = {}, units = {}, queues = {}, tasks = {}, executors = {}, gpus, ...rest } = value;
   const resources = readCapacity(given, units);
   if (typeof resources === 'string') return resources;
+  if (gpus !== undefined && !isGpuQuery(gpus))
+    return 'gpus must have an absolute path as nvidia_smi, and may have a string as visible_devices';
+  const findsCards = gpus !== undefined && !namesGpus(resources);
+  const shortage = (uses: ResourceCounts): string | undefined =>
+    usesFault(findsCards ? withoutGpus(uses) : uses, resources);
   if (!isTable(queues) || !Object.values(queues).every((limit) => isCount(limit, Number.MAX_SAFE_INTEGER)))
     return 'queues must be an object of whole numbers above 0';
   for (const [kind, table] of [
@@ -253,17 +264,26 @@ export function readPolicy(value: unknown): HostPolicy | string {
   ] as const) {
     if (!isTable(table)) return `${kind} must be an object`;
     for (const [name, rules] of Object.entries(table)) {
-      const fault = rulesFault(rules, KEYS[kind], resources);
+      const fault = rulesFault(rules, KEYS[kind], shortage);
       if (fault !== undefined) return `${kind}.${name}: ${fault}`;
     }
   }
   const policy = value as HostPolicy;
   const sockets = Object.values(policy.executors ?? {}).flatMap(({ socket }) => socket ?? []);
   if (new Set(sockets).size < sockets.length) return 'two executors have the same socket';
-  return rulesFault(rest, ['draining', 'starts_own_jobs'], resources) ?? policy;
+  return rulesFault(rest, ['draining', 'starts_own_jobs'], shortage) ?? policy;
 }
 
-function rulesFault(rules: unknown, keys: readonly string[], resources: ResourceCounts): string | undefined {
+function isGpuQuery(value: unknown): boolean {
+  const { nvidia_smi: program, visible_devices: visible = '' } = isTable(value) ? value : {};
+  return typeof program === 'string' && program.startsWith('/') && typeof visible === 'string';
+}
+
+function rulesFault(
+  rules: unknown,
+  keys: readonly string[],
+  shortage: (uses: ResourceCounts) => string | undefined,
+): string | undefined {
   if (!isTable(rules)) return 'it must be an object';
   const unknown = Object.keys(rules).find((key) => !keys.includes(key));
   if (unknown !== undefined) return `unknown key ${JSON.stringify(unknown)}`;
@@ -291,5 +311,5 @@ function rulesFault(rules: unknown, keys: readonly string[], resources: Resource
   if (!isCount(slots, Number.MAX_SAFE_INTEGER)) return 'max_concurrency must be a whole number above 0';
   if (retries !== 0 && !isCount(retries, MAX_RETRIES)) return `retries must be a whole number in 0..${MAX_RETRIES}`;
   const counts = readUses(uses);
-  return typeof counts === 'string' ? counts : usesFault(counts, resources);
+  return typeof counts === 'string' ? counts : shortage(counts);
 }

@@ -127,9 +127,52 @@ const load = object(
   {
     /** In the state `overdue`: how long the executor was allowed to load. */
     limit_ms: number,
+    /** As in `execute`. */
+    cards: text,
   },
 );
-const resources = object({ resources: list(resource), host: object(demand) }, { loads: list(load) });
+const card = object({
+  /** The card's index in `nvidia-smi`, which is its name as a unit. */
+  index: text,
+  name: text,
+  /** Null if the card reports no size. */
+  total_mib: maybeNumber,
+  used_mib: maybeNumber,
+  /** The part of `used_mib` that belongs to other programs than the host's jobs and executors. */
+  foreign_mib: number,
+  /** The largest of those programs that `nvidia-smi` lists. */
+  foreign_programs: list(object({ pid: number, name: text, mib: maybeNumber })),
+  holders: list(
+    object({
+      /** Empty for a resident executor and for the model relay. */
+      job_id: text,
+      task: text,
+      /** The GiB that it has declared. Null if it holds the whole card. */
+      gib: maybeNumber,
+    }),
+  ),
+});
+const gpus = object(
+  {
+    /** The cards provide `gpu` and `gpu_gib`. Otherwise the owner has declared `gpu`. */
+    found: flag,
+    /** A query is running. */
+    asking: flag,
+    /** The time since the last query ended. Null before the first has. */
+    age_ms: maybeNumber,
+    /** The cards as of the last answer. */
+    cards: list(card),
+  },
+  {
+    /** Why the last query has failed. */
+    fault: text,
+    /** Why the last answer had no cards. */
+    why_none: text,
+    /** The host's `CUDA_VISIBLE_DEVICES`. */
+    visible_devices: text,
+  },
+);
+const resources = object({ resources: list(resource), host: object(demand) }, { loads: list(load), gpus });
 
 const stats = object(
   {
@@ -179,6 +222,8 @@ const stats = object(
       /** The tasks of jobs that are due and have not started; at most 100. */
       awaited_tasks: list(text),
     },
+    /** Why `nvidia-smi` fails. Absent unless a job waits for its answer. */
+    gpu_fault: text,
     /** Waiting parts and steps of other jobs. Absent if there are none. */
     waiting_parts: number,
     /**
@@ -320,6 +365,7 @@ const schedule = object(
 export const INSPECT_READERS = {
   ...{ stats, resources, job, jobs: list(job), runtimes: list(runtime), schedules: list(schedule) },
   sessions: list(object({ session_id: text })),
+  gpus: orNull(gpus),
   tasks: list(text),
   steps: list(job),
   with_steps: list(text),
@@ -332,5 +378,7 @@ export type RuntimeView = InspectReplies['runtimes'][number];
 export type ScheduleView = InspectReplies['schedules'][number];
 /** `data` of `inspect` `resources`. */
 export type ResourcesView = InspectReplies['resources'];
+/** The host's NVIDIA cards. A host that does not ask `nvidia-smi` has no such view. */
+export type GpusView = NonNullable<InspectReplies['gpus']>;
 /** The holders and waiters of a resource or of the whole host. `waiters` lists the first ten, in order. */
 export type DemandView = ResourcesView['host'];

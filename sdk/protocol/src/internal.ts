@@ -4,6 +4,7 @@ export type { DependencyView, EndedJobs } from './broker-messages.js';
 export { isName } from './enqueue-options.js';
 export { isBoundedText, rawMemberOf } from './envelope.js';
 export * from './full-disk.js';
+export * from './gpu-resources.js';
 export {
   capacityOf,
   LOAD_WITHIN_MS,

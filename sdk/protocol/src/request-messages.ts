@@ -258,6 +258,7 @@ export const INSPECTABLE = [
   'runtimes',
   'schedules',
   'resources',
+  'gpus',
   'tasks',
   'steps',
   'with_steps',

@@ -45,6 +45,8 @@ export interface TaskContext {
   readonly isForeign?: boolean | undefined;
   /** The units that the job holds, for each resource that names its units: `{ gpu: ['1'] }`. */
   readonly units?: Readonly<Record<string, readonly string[]>> | undefined;
+  /** Set if the units of `gpu` are NVIDIA cards of this host, which it has either found or been told of. */
+  readonly cards?: Execute['cards'];
   /** The job's dependencies, in the order in which its submitter listed them in the option `after`. */
   readonly after?: readonly Dependency[] | undefined;
   readonly log: JobLog;
@@ -118,6 +120,7 @@ export function taskContext(source: ContextSource): TaskContext {
     umask: order.umask,
     isForeign: order.foreign,
     units: order.units ?? {},
+    cards: order.cards,
     get after(): readonly Dependency[] {
       return (order.after ?? []).map((view) => dependencyOf(view, (jobId) => fetchOutcome(jobId, signal())));
     },

@@ -20,6 +20,7 @@ import { AWAITED, type Lane } from '../model/ready-lanes.js';
 import { limitOf, timeoutOf } from '../model/run-limit.js';
 import { stepTitle } from '../model/step-record.js';
 import { Budget } from '../sharing/budget.js';
+import { noteHolders } from '../sharing/card-holders.js';
 import { type Demand, evictFor } from '../sharing/eviction.js';
 import { activeWaitersOf, dueAwaitedJobs, dueJobsAwaitedByAnyone, waitersOf } from '../sharing/nested-waits.js';
 import { termsOf } from '../sharing/policy.js';
@@ -58,11 +59,13 @@ export function dispatch(core: Core): void {
   while (core.dispatchWanted) {
     core.dispatchWanted = false;
     reconcileResidents(core);
+    noteHolders(core);
     standInForPaused(core);
     queueFirstStarts(core);
     const isOpen = !core.draining && core.degraded === null;
     const demands: Demand[] = [];
     keepReserved(core, isOpen ? runRound(core, demands) : []);
+    noteHolders(core);
     // The calls below unload resident executors, or start them to learn their tasks. Make them only after a complete
     // round, because a due job that was not considered yet may need those executors or their resources.
     if (!isOpen || core.dispatchWanted) continue;

@@ -10,6 +10,7 @@ import type { Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import { timeoutOf } from '../model/run-limit.js';
 import { distinctUnits } from '../model/shares.js';
+import { cardsOrigin } from '../sharing/card-holders.js';
 import type { Core } from '../state.js';
 import { stepRulesOf } from '../steps/step-rules.js';
 import { mayPin } from './pinned-sources.js';
@@ -47,6 +48,8 @@ export function sendExecute(
     if (sentTimeoutMs < timeoutMs) tail += `,"full_timeout_ms":${timeoutMs}`;
     tail += `,"attempt":${job.attempt},"queue":${quote(queue)}${needsFields(needs)}${afterField(core, job, peer)}`;
     if (units !== undefined) tail += jobMembers({ units: distinctUnits(units) });
+    const cards = cardsOrigin(core, units);
+    if (cards !== undefined) tail += `,"cards":"${cards}"`;
     const stepRules = stepRulesOf(core, job, peer);
     if (stepRules !== undefined) tail += `,"step_rules":${JSON.stringify(stepRules)}`;
     if (job.priority !== 0) tail += `,"priority":${job.priority}`;

@@ -6,9 +6,11 @@
  * that it cannot starve them. If its starts keep failing, it may evict another resident executor only once per
  * {@link BROKEN_TRY_EVERY_MS}. That limit is lifted while a due job has no executor, because the job may need this one.
  */
+
 import type { Needs } from '../model/needs.js';
 import { processNeeds, type Resident } from '../model/resident.js';
 import { Budget } from '../sharing/budget.js';
+import { awaitsFirstQuery } from '../sharing/card-holders.js';
 import { blockingResidents, evictFor } from '../sharing/eviction.js';
 import { budgetAt, dropPositions, lastPosition } from '../sharing/hold-positions.js';
 import { enclosingRuns } from '../sharing/nested-waits.js';
@@ -70,7 +72,7 @@ export function beginFirstStarts(core: Core): boolean {
     // If a running job or an open session may need this executor, let the executor overtake the queued jobs. Those jobs
     // may in turn be waiting for that job or session to end.
     const budget = isAwaited ? new Budget(core) : budgetAt(core, waiter, waiter.needs);
-    if (budget.lack(waiter.needs) !== null) continue;
+    if (budget.lack(waiter.needs) !== null || awaitsFirstQuery(core, waiter.needs.uses)) continue;
     if (blockingResidents(core, waiter).length > 0) evictFor(core, waiter);
     else beginLoad(core, resident, budget);
   }

@@ -5,7 +5,7 @@
  * while its last report is flushed.
  */
 
-import { MAX_RESUME_ENTRIES, usesFault, wholeOfQueue } from '@reelhost/protocol';
+import { MAX_RESUME_ENTRIES, wholeOfQueue } from '@reelhost/protocol';
 import { cleansUpAfter } from '../jobs/dependencies.js';
 import { delaysFollowers } from '../jobs/holds.js';
 import { mayServe } from '../jobs/ownership.js';
@@ -16,6 +16,7 @@ import type { Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import type { Route } from '../model/ready-lanes.js';
 import type { Budget } from '../sharing/budget.js';
+import { awaitsFirstQuery, capacityFault } from '../sharing/card-holders.js';
 import { freeSlots, takenQueueSlots } from '../sharing/coordinators.js';
 import { blockingResidents, type Demand } from '../sharing/eviction.js';
 import { activeWaitersOf, waitersOf, waitsForJobs } from '../sharing/nested-waits.js';
@@ -33,7 +34,7 @@ import { pausesOn } from './named-pauses.js';
  *
  * - `parent`: the executor of one of a step's ancestors is disconnected, so that ancestor may no longer run
  * - `loan`: a step needs resources that its ancestors cannot lend it (see `loanFault`)
- * - `capacity`: the host has fewer resources than the job needs
+ * - `capacity`: the host has fewer resources than the job needs, or does not know yet whether they are cards
  * - `kept`: the job fits, but only on a unit that is kept for an earlier job (see sharing/share-plan.ts)
  */
 const BLOCKERS = [
@@ -104,7 +105,7 @@ function isAwaited(core: Core, job: Job): boolean {
 export function evictionDemand(core: Core, job: Job, needs: Needs | null, budget: Budget): Demand | null {
   if (needs === null || core.residents.size === 0) return null;
   const borrows = lendersAmong(ancestorsOf(core, job), needs).length > 0;
-  const demand = { needs: borrows ? { ...needs, uses: {} } : needs };
+  const demand = { needs: borrows ? { ...needs, uses: {} } : needs, job };
   const own = core.residents.get(needs.shared?.executor ?? '');
   const isLeaving = own !== undefined && own.load !== null && !own.isActive;
   if (isLeaving || blockingResidents(core, demand).length > 0) return demand;
@@ -126,7 +127,8 @@ function ruleBlocker(
   ancestors: Ancestors,
 ): Blocker | null {
   const { queue, sessionId } = job.definition;
-  if (needs !== null && usesFault(needs.uses, core.policy.resources) !== undefined) return 'capacity';
+  if (needs !== null && (capacityFault(core, needs.uses) !== undefined || awaitsFirstQuery(core, needs.uses)))
+    return 'capacity';
   // If a draining resident executor is not running, do not start it again, not even for a job of an open session.
   if (peer.rules.draining === true && core.residents.get(needs?.shared?.executor ?? '')?.isActive === false)
     return 'stopping';

@@ -1,14 +1,17 @@
 /** Builds the views of resident executors for `inspect`. This file changes no state. */
+
 import type { DemandView, ResourcesView, WaitingView } from '@reelhost/protocol';
 import { LOAD_WITHIN_MS } from '@reelhost/protocol/internal';
 import { NO_JOB } from '../model/hold.js';
-import { countOf, type Needs, unitsOf } from '../model/needs.js';
+import { countOf, type Needs, sharesOf } from '../model/needs.js';
 import { processNeeds, type Resident } from '../model/resident.js';
 import { distinctUnits } from '../model/shares.js';
+import { cardsOrigin } from '../sharing/card-holders.js';
 import { blockingResidents, type Demand } from '../sharing/eviction.js';
 import { isExecutorPaused } from '../sharing/paused-executors.js';
 import { isBusy, rulesOf } from '../sharing/residents.js';
 import type { Core } from '../state.js';
+import { shownUnits } from './card-views.js';
 
 const stateOf = ({ load, isActive }: Resident): string => (load !== null && isActive ? load.state : 'unloading');
 const describeResident = (resident: Resident): string => `executor ${resident.name} (${stateOf(resident)})`;
@@ -20,7 +23,9 @@ export function evictionView(core: Core, demand: Demand): WaitingView {
   if (holders.length === 0) return { reason: 'slot', message: `executor ${shared?.executor} to exit and load again` };
   const held = `held by ${holders.map(describeResident).join(' and ')}`;
   if (exclusive) return { reason: 'host', message: `the host, ${held}`, jobs: [] };
-  const resources = Object.keys(uses).filter((name) => holders.some(({ load }) => countOf(load?.uses ?? {}, name) > 0));
+  const resources = core.policy
+    .resourcesOf(uses)
+    .filter((name) => holders.some(({ load }) => core.policy.drawsOn(load?.uses, name)));
   return { reason: 'resource', message: `resource ${resources.join(' and ')}, ${held}`, jobs: [], resources };
 }
 
@@ -58,9 +63,9 @@ export function firstStartsText(core: Core): string {
 export function residentHolders(core: Core, resource: string): DemandView['holders'] {
   return [...core.residents.values()].flatMap((resident) => {
     const { name, load } = resident;
-    const count = countOf(load?.uses ?? {}, resource);
+    const units = shownUnits(core, resource, sharesOf(load?.units, resource));
+    const count = core.policy.isCards(resource) ? units.length : countOf(load?.uses ?? {}, resource);
     if (load === null || count === 0) return [];
-    const units = unitsOf(load.units, resource);
     return {
       job_id: NO_JOB,
       task: `executor ${name}`,
@@ -88,6 +93,7 @@ export function loadsView(core: Core): Pick<ResourcesView, 'loads'> {
       start_id: load.startId,
       state: load.state,
       units: distinctUnits(load.units ?? {}),
+      cards: cardsOrigin(core, load.units),
       ...limit,
     };
   });

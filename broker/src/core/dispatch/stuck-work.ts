@@ -8,7 +8,7 @@ import { isInResumeWindow } from '../jobs/executions.js';
 import { remainingGraceMs } from '../jobs/holds.js';
 import { type Hold, NO_JOB } from '../model/hold.js';
 import type { Job, StoredExecution } from '../model/job.js';
-import { countOf, mergeNeeds } from '../model/needs.js';
+import { mergeNeeds } from '../model/needs.js';
 import { isOverdue } from '../model/run-limit.js';
 import { serversOf } from '../sharing/servers.js';
 import { type Core, hostTime, isDead } from '../state.js';
@@ -62,5 +62,5 @@ function waitsBehind(core: Core, job: Job, { jobId, run }: Hold): boolean {
   // If the job has no executor, it may need a resident executor that has not registered its tasks yet. So treat the job
   // as waiting for the resources that such executors need in order to start.
   const wanted = reason === 'executor' ? resourcesOfFirstStarts(core) : resources;
-  return jobs.includes(jobId) || wanted.some((name) => countOf(held?.uses ?? {}, name) > 0);
+  return jobs.includes(jobId) || wanted.some((name) => core.policy.drawsOn(held?.uses, name));
 }

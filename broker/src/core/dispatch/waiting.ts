@@ -1,21 +1,23 @@
 /** Explains why a job waits, and who holds or wants each resource. Changes nothing. */
 
 import { labelOf, type PauseTarget } from '@reelhost/daemon/pauses/pause-target';
-import { type DemandView, type ResourcesView, usesFault, type WaitingView, wholeOfQueue } from '@reelhost/protocol';
+import { type DemandView, type ResourcesView, type WaitingView, wholeOfQueue } from '@reelhost/protocol';
 import { opOf } from '../jobs/job-contents.js';
 import { isBehind } from '../jobs/pacing.js';
 import { isAhead, NO_JOB } from '../model/hold.js';
 import { isFinal, type Job, runsBefore } from '../model/job.js';
 import { countOf, type Needs } from '../model/needs.js';
-import { listShares } from '../model/shares.js';
 import { expectedEnd } from '../model/timers.js';
 import { Budget } from '../sharing/budget.js';
+import { cardCount } from '../sharing/card-choice.js';
+import { capacityFault } from '../sharing/card-holders.js';
 import { keeperOf } from '../sharing/kept-ops.js';
 import { needsOn, queueLimit } from '../sharing/policy.js';
 import { hasOwners } from '../sharing/servers.js';
 import { countedNeeds, lenderOf, ownShares } from '../sharing/units.js';
 import type { Core } from '../state.js';
 import { ancestorsOf, lendersAmong, scarceForStep, stepShortage } from '../steps/lending.js';
+import { cardWait, gpusView, shownUnits, UNANSWERED } from './card-views.js';
 import { missingReportText } from './missing-reports.js';
 import { pausesOn } from './named-pauses.js';
 import { drainOrPauseBlocker, evictionDemand, findPlacement, type Placement, stoppingDependency } from './placement.js';
@@ -100,11 +102,13 @@ function blockerView(core: Core, job: Job): WaitingView {
       return PAUSED;
     case 'stopping':
       return { reason: 'stopping', message: `the next start of executor ${executor}, which is stopping` };
-    case 'capacity':
+    case 'capacity': {
+      const fault = capacityFault(core, needs?.uses ?? {});
       return {
         reason: 'resource',
-        message: `a change of the configuration: ${usesFault(needs?.uses ?? {}, core.policy.resources)}`,
+        message: fault === undefined ? UNANSWERED : `a change of the configuration: ${fault}`,
       };
+    }
     case 'loan':
       return { reason: 'resource', message: 'resources that its parent does not hold' };
     case 'queue':
@@ -124,12 +128,10 @@ function blockerView(core: Core, job: Job): WaitingView {
           resources,
         };
       const isCompetitor = (other: Needs | null): boolean =>
-        resources.some((name) => countOf(other?.uses ?? {}, name) > 0);
-      return {
-        reason: 'resource',
-        ...competitors(core, job, needs, `resource ${resources.join(' and ')}`, isCompetitor),
-        resources,
-      };
+        resources.some((name) => core.policy.drawsOn(other?.uses, name));
+      const found = competitors(core, job, needs, `resource ${resources.join(' and ')}`, isCompetitor);
+      const isForCards = resources.some((name) => core.policy.isCards(name));
+      return { reason: 'resource', ...(isForCards ? cardWait(core, job, needs as Needs, found) : found), resources };
     }
     case 'kept': {
       const { keeper, name } = budget.keeperBefore(needs, job) as { keeper: Job; name: string };
@@ -214,21 +216,27 @@ export function resourcesView(core: Core): ResourcesView {
     if (needs !== null) lanes.push({ jobs: lane.jobs.items, needs });
   }
   const resources = Object.entries(core.policy.resources).map(([name, capacity]) => {
-    const demand = demandView(core, lanes, ({ uses }) => countOf(uses, name), name);
-    const used = demand.holders.reduce((sum, { count }) => sum + count, 0);
+    const isCards = core.policy.isCards(name);
+    const demand = demandView(core, lanes, ({ uses }) => (isCards ? cardCount(uses) : countOf(uses, name)), name);
+    const { holders } = demand;
+    const used = isCards
+      ? new Set(holders.flatMap(({ units = [] }) => units)).size
+      : holders.reduce((sum, { count }) => sum + count, 0);
     const shares = core.policy.units.get(name);
-    return { name, capacity, units: shares && listShares(shares), used, ...demand };
+    return { name, capacity, units: shares && shownUnits(core, name, shares), used, ...demand };
   });
-  return { resources, host: demandView(core, lanes, ({ exclusive }) => Number(exclusive)), ...loadsView(core) };
+  const host = demandView(core, lanes, ({ exclusive }) => Number(exclusive));
+  return { resources, host, ...loadsView(core), gpus: gpusView(core) };
 }
 
 function demandView(core: Core, lanes: readonly Waiters[], amountOf: (needs: Needs) => number, name = ''): DemandView {
   const holders = [...core.holds.values()].flatMap(({ run, jobId: job_id, task, isLeftover: stopping }) => {
     const { terms, pid, runtimeId, startedAt: since } = run;
     const isLent = name !== '' && lenderOf(core, terms) !== undefined;
-    const count =
-      terms.needs === null || isLent ? 0 : amountOf(terms.needs) - countOf(terms.needs.shared?.uses ?? {}, name);
-    const held = listShares(ownShares(core, terms, name));
+    const held = shownUnits(core, name, ownShares(core, terms, name));
+    const ownAmount = (needs: Needs): number =>
+      core.policy.isCards(name) ? held.length : amountOf(needs) - countOf(needs.shared?.uses ?? {}, name);
+    const count = terms.needs === null || isLent ? 0 : ownAmount(terms.needs);
     const units = held.length === 0 ? undefined : held;
     return count === 0 ? [] : { job_id, task, executor: terms.name ?? runtimeId, pid, count, units, since, stopping };
   });

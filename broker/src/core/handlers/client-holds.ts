@@ -8,14 +8,18 @@
  * a write to disk. In return, a restarted broker assumes that the resources are still held, until the client reconnects
  * or dies, or the hold expires.
  */
-import { usesFault } from '@reelhost/protocol';
+
+import { GPU, namesGpus, withoutGpus } from '@reelhost/protocol/internal';
+import { UNANSWERED } from '../dispatch/card-views.js';
 import { dispatch } from '../dispatch/dispatch.js';
+import { refreshCards } from '../gpus/readings.js';
 import { awaitEnd, releaseHold } from '../jobs/holds.js';
 import { Hold, NO_JOB, type Position } from '../model/hold.js';
 import { type ExecutionTerms, NO_TERMS } from '../model/job.js';
 import { unitsOf, type Wanted } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import { fits, listShares } from '../model/shares.js';
+import { capacityFault } from '../sharing/card-holders.js';
 import { blockingResidents, type Demand, evictFor } from '../sharing/eviction.js';
 import { budgetAt, dropPositions, keepPositions, positionsOf } from '../sharing/hold-positions.js';
 import { freeShares, wholeUnits } from '../sharing/units.js';
@@ -34,6 +38,8 @@ export function holdForClient(core: Core, peer: Peer, request: Request): void {
   // Dispatch first, so that jobs enqueued in this commit batch claim their resources ahead of the hold.
   dispatch(core);
   const present = core.holds.get(key);
+  if (core.policy.findsCards && core.gpus.cards === null && namesGpus(request.uses))
+    return holdUnknownCards(core, peer, request, present);
   const demand = demandOf(core, request);
   core.holds.delete(key);
   // `request.waiters` has a number for each of the client's waiting operations, such as model requests. Each gets its
@@ -44,7 +50,7 @@ export function holdForClient(core: Core, peer: Peer, request: Request): void {
   const wanted = { ...demand.needs, units: demand.units };
   const blocker = blockerOf(core, wanted, first) ?? evictBlockingResidents(core, demand) ?? takenUnit(core, demand);
   // Do not queue a demand that exceeds the host's total resources, because it would block the jobs behind it.
-  const isPossible = usesFault(demand.needs.uses, core.policy.resources) === undefined;
+  const isPossible = capacityFault(core, demand.needs.uses) === undefined;
   const keepsWaiting = blocker !== null || request.waiters !== undefined;
   if (isPossible && keepsWaiting) keepPositions(core, key, { needs: wanted, name: request.name, positions });
   else dropPositions(core, key);
@@ -53,8 +59,22 @@ export function holdForClient(core: Core, peer: Peer, request: Request): void {
     const { needs, units } = present.run.terms;
     keep(core, peer, request, { needs: needs ?? demand.needs, units }, present);
   }
-  const state = blocker === null ? 'held' : present === undefined ? 'refused' : 'wanted';
-  reply(core, peer, 'hold_state', request.request_id, `,"state":"${state}","message":${JSON.stringify(blocker ?? '')}`);
+  answer(core, peer, request, blocker === null ? 'held' : present === undefined ? 'refused' : 'wanted', blocker ?? '');
+}
+
+/** Until `nvidia-smi` has answered, no job gets a card, so a stored hold stays as it is. A new one must wait. */
+function holdUnknownCards(core: Core, peer: Peer, request: Request, present: Hold | undefined): void {
+  if (present === undefined) {
+    refreshCards(core);
+    return answer(core, peer, request, 'refused', core.gpus.fault ?? `the host waits for ${UNANSWERED}`);
+  }
+  const { needs, units } = present.run.terms;
+  keep(core, peer, request, { needs: needs ?? { uses: request.uses, exclusive: false }, units }, present);
+  answer(core, peer, request, 'held', '');
+}
+
+function answer(core: Core, peer: Peer, request: Request, state: 'held' | 'refused' | 'wanted', message: string): void {
+  reply(core, peer, 'hold_state', request.request_id, `,"state":"${state}","message":${JSON.stringify(message)}`);
 }
 
 /** Handles `release`. Releasing a hold that does not exist succeeds too. */
@@ -78,18 +98,20 @@ export function clientLeft(core: Core, { hold }: Peer): void {
  * takes them all, because the broker cannot choose which unit the client's work uses. It takes all shares of a unit.
  */
 function demandOf(core: Core, request: Request): Demand {
-  const named = Object.keys(request.uses).flatMap((name) => {
+  const named = core.policy.resourcesOf(request.uses).flatMap((name) => {
     const chosen = unitsOf(request.units, name);
     const units = chosen.length > 0 ? chosen : core.policy.units.get(name)?.keys();
     return units === undefined ? [] : [[name, listShares(wholeUnits(core, name, units))] as const];
   });
-  const uses = { ...request.uses, ...Object.fromEntries(named.map(([name, units]) => [name, units.length])) };
+  const hasCards = core.policy.findsCards && named.some(([name]) => name === GPU);
+  const counts = named.map(([name, units]) => [name, core.policy.isCards(name) ? new Set(units).size : units.length]);
+  const uses = { ...(hasCards ? withoutGpus(request.uses) : request.uses), ...Object.fromEntries(counts) };
   return { needs: { uses, exclusive: false }, units: named.length === 0 ? undefined : Object.fromEntries(named) };
 }
 
 function blockerOf(core: Core, needs: Wanted, position: Position | null): string | null {
   if (core.draining || core.degraded !== null) return 'the broker takes no work now';
-  const fault = usesFault(needs.uses, core.policy.resources);
+  const fault = capacityFault(core, needs.uses);
   if (fault !== undefined) return fault;
   const budget = budgetAt(core, position, needs);
   if (budget.lack(needs) === 'host') return 'a job needs the whole host';

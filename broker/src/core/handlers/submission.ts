@@ -7,8 +7,8 @@
  * again.
  */
 
-import { type Enqueue, type EnqueueOptions, submissionJobId, usesFault } from '@reelhost/protocol';
-import { labelsOf, submitterOf } from '@reelhost/protocol/internal';
+import { type Enqueue, type EnqueueOptions, submissionJobId } from '@reelhost/protocol';
+import { labelsOf, namesGpus, submitterOf } from '@reelhost/protocol/internal';
 import { afterDependency, applyTransition, endOutage, jobDue, makeReady, SKIPPED } from '../dispatch/settlement.js';
 import { addOwnedStep } from '../dispatch/step-owners.js';
 import { isHostTask, mayAccess } from '../jobs/access.js';
@@ -36,6 +36,7 @@ import type { Peer } from '../model/peer.js';
 import { isBusy, type Session, unusableSession } from '../model/session.js';
 import { refuseNewWork, refuseUnstorable } from '../new-work.js';
 import { ENVELOPE_BYTES } from '../settings.js';
+import { capacityFault } from '../sharing/card-holders.js';
 import { scriptOf } from '../sharing/nested-waits.js';
 import { type Core, log, loggedIds, refuse, refuseFull, reply } from '../state.js';
 import { addStep, noteLimitedStep, requestStep } from '../steps/step-requests.js';
@@ -82,6 +83,8 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
   else job.fromJob = scriptOf(core, peer);
   addOwnedStep(core, job);
   if (session !== null) session.running = job;
+  if (core.policy.findsCards && core.gpus.cards === null && namesGpus(definition.needs?.uses ?? {}))
+    core.gpus.unchecked.add(id);
   core.counters.enqueued++;
   if (job.step !== null) core.stepCounters.enqueued++;
   admit(core, job);
@@ -91,7 +94,7 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
 
 function definitionFault(core: Core, { needs, after, sessionId }: JobDefinition): string | undefined {
   if (after.length > 0 && sessionId !== null) return 'a job of a session cannot have after';
-  return dependencyFault(core, after) ?? (needs === null ? undefined : usesFault(needs.uses, core.policy.resources));
+  return dependencyFault(core, after) ?? (needs === null ? undefined : capacityFault(core, needs.uses));
 }
 
 function idOf(core: Core, options: EnqueueOptions): string {

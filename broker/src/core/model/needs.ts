@@ -6,7 +6,8 @@ import {
   readUses,
   type TaskPolicy,
 } from '@reelhost/protocol';
-import { capacityOf, type ResourceUnits, sharesByUnit } from '@reelhost/protocol/internal';
+import { capacityOf, GPU, GPU_GIB, namesGpus, type ResourceUnits, sharesByUnit } from '@reelhost/protocol/internal';
+import { type Card, sharesOfCard } from './gpus.js';
 import { countShares, type Shares } from './shares.js';
 
 /** The resources that work uses, and whether it needs the whole host. Work without needs has null instead. */
@@ -52,7 +53,7 @@ export function mergeNeeds(a: Needs | null, b: Needs | null): Needs | null {
 }
 
 /** Returns how much of a resource a job needs in addition to what its resident executor already holds. */
-export function ownCount({ uses, shared }: Needs, name: string): number {
+export function ownCount({ uses, shared }: Pick<Needs, 'uses' | 'shared'>, name: string): number {
   return Math.max(0, countOf(uses, name) - countOf(shared?.uses ?? {}, name));
 }
 
@@ -69,11 +70,14 @@ export const NO_RULES: Rules = { needs: null };
 
 /** A checked policy, prepared for look-up. */
 export class Policy {
-  /** The capacity of each resource, including the resources whose units have names. */
+  /** The capacity of each resource, including the resources whose units have names. Found cards count as whole ones. */
   readonly resources: ResourceCounts;
   readonly units: ReadonlyMap<string, Shares>;
   /** The resources that have a unit with several shares. */
   readonly divided: ReadonlySet<string>;
+  readonly gpus: HostPolicy['gpus'];
+  /** Whether `gpu` and `gpu_gib` are the cards that `nvidia-smi` lists. */
+  readonly findsCards: boolean;
   readonly queues: ReadonlyMap<string, number>;
   readonly draining: boolean;
   readonly startsOwnJobs: boolean;
@@ -82,26 +86,44 @@ export class Policy {
   /** The names of the resident executors. */
   readonly residents: readonly string[];
 
-  constructor({
-    resources,
-    units = {},
-    queues = {},
-    draining = false,
-    starts_own_jobs = false,
-    tasks = {},
-    executors = {},
-  }: HostPolicy) {
-    this.resources = capacityOf({ resources, units });
-    this.units = new Map(Object.entries(units).map(([name, each]) => [name, sharesByUnit(each)]));
-    this.divided = new Set(
-      [...this.units].flatMap(([name, { size }]) => (size < countOf(this.resources, name) ? name : [])),
-    );
+  constructor(
+    readonly source: HostPolicy,
+    cards: ReadonlyMap<string, Card> | null = null,
+  ) {
+    const { units = {}, queues = {}, draining = false, starts_own_jobs = false, tasks = {}, executors = {} } = source;
+    const declared = capacityOf(source);
+    const named = new Map(Object.entries(units).map(([name, each]) => [name, sharesByUnit(each)]));
+    const divided = new Set([...named].flatMap(([name, { size }]) => (size < countOf(declared, name) ? name : [])));
+    this.gpus = source.gpus;
+    this.findsCards = source.gpus !== undefined && !namesGpus(declared);
+    const found = this.findsCards ? [...(cards?.values() ?? [])] : [];
+    if (this.findsCards) divided.add(GPU);
+    if (found.length > 0) named.set(GPU, new Map(found.map((card) => [card.index, sharesOfCard(card)])));
+    this.resources = found.length > 0 ? { ...declared, [GPU]: found.length } : declared;
+    this.units = named;
+    this.divided = divided;
     this.queues = new Map(Object.entries(queues));
     this.draining = draining;
     this.startsOwnJobs = starts_own_jobs;
     this.tasks = rulesByName(tasks);
     this.executors = rulesByName(executors);
     this.residents = Object.keys(executors).filter((name) => executors[name]?.resident_id !== undefined);
+  }
+
+  /** Whether this resource is the found cards. */
+  isCards(name: string): boolean {
+    return this.findsCards && (name === GPU || name === GPU_GIB);
+  }
+
+  /** The resources that `uses` draws on. Both `gpu` and `gpu_gib` draw on the found cards, which go by the first name. */
+  resourcesOf(uses: ResourceCounts): string[] {
+    const names = Object.keys(uses);
+    return this.findsCards ? [...new Set(names.map((name) => (this.isCards(name) ? GPU : name)))] : names;
+  }
+
+  drawsOn(uses: ResourceCounts | undefined, name: string): boolean {
+    if (uses === undefined) return false;
+    return this.isCards(name) ? countOf(uses, GPU) > 0 || countOf(uses, GPU_GIB) > 0 : countOf(uses, name) > 0;
   }
 }
 

@@ -7,6 +7,9 @@ import { type ResourceUnits, sharesByUnit } from '@reelhost/protocol/internal';
 /** The number of shares by unit, in order of preference. Among free shares, an overfull unit has a negative number. */
 export type Shares = ReadonlyMap<string, number>;
 
+/** The shares that work would take. If they do not fit now, they are those to wait for. */
+export type Choice = { readonly shares: Shares; readonly fits: boolean };
+
 export const NO_SHARES: Shares = new Map();
 
 /** Each round reads the list of each running job, and such a list never changes. */

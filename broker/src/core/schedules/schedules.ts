@@ -7,7 +7,7 @@
  * that is behind may be corrected, and the schedule would then fire early.
  */
 
-import { type Schedule as Declared, occurrenceJobId, usesFault } from '@reelhost/protocol';
+import { type Schedule as Declared, occurrenceJobId } from '@reelhost/protocol';
 import { scheduleOrderId, scheduleSubmitterOf } from '@reelhost/protocol/internal';
 import { isHostTask, isPrivate, mayAccess } from '../jobs/access.js';
 import { findJob } from '../lookup.js';
@@ -16,6 +16,7 @@ import type { Peer } from '../model/peer.js';
 import { recentJobIds, Schedule, type ScheduleDefinition, sameSchedule, sameTimes } from '../model/schedule.js';
 import { expectedEnd } from '../model/timers.js';
 import { refuseNewWork } from '../new-work.js';
+import { capacityFault } from '../sharing/card-holders.js';
 import { after, type Core, log, type RequestOf, refuse, refuseFull, reply } from '../state.js';
 import { cronAtOrAfter, cronAtOrBefore, parseCron } from './cron.js';
 import { enqueueScheduledJob, scheduledJobId } from './schedule-jobs.js';
@@ -53,7 +54,7 @@ export function declareSchedule(core: Core, peer: Peer, request: Declared): void
     known.definition = repeated;
     return answer(core, peer, 'scheduled', request.request_id, known);
   }
-  const fault = usesFault(request.options.uses ?? {}, core.policy.resources);
+  const fault = capacityFault(core, request.options.uses ?? {});
   if (fault !== undefined) return refuse(core, peer, request, 'invalid_schedule', fault);
   if (refuseNewWork(core, peer, request, false)) return;
   const { maxSchedules } = core.settings;

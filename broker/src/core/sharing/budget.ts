@@ -48,9 +48,10 @@ export class Budget {
   readonly #reserved = new Map<string, number>();
   #isHostTaken = false;
 
+  /** With `counts`, the budget answers a question about the host's own work, so other programs' memory is ignored. */
   constructor(
     private readonly core: Core,
-    counts = EVERYTHING,
+    private readonly counts = EVERYTHING,
   ) {
     for (const [id, hold] of core.holds) if (counts(id)) this.hold(holderOf(hold));
   }
@@ -83,19 +84,19 @@ export class Budget {
 
   /** The resource of which a job that waits for resources alone becomes the keeper, if any. Ask before it claims. */
   keepable(needs: Needs, job: Job): string | undefined {
-    const { policy, residents } = this.core;
+    const { policy } = this.core;
     const isOpen = (name: string): boolean => policy.divided.has(name) && !this.#kept.has(name);
-    if (!Object.keys(needs.uses).some(isOpen)) return undefined;
+    if (!policy.resourcesOf(needs.uses).some(isOpen)) return undefined;
     const [name, other] = this.scarce(needs, job);
     if (name === undefined || other !== undefined || !isOpen(name)) return undefined;
-    // A job that needs only the shares of its loaded executor could use no other unit.
-    return ownCount(needs, name) > 0 || !residents.get(needs.shared?.executor ?? '')?.load ? name : undefined;
+    return this.#plan(name, needs, job).possibleUnits(needs, job).length > 0 ? name : undefined;
   }
 
   /** For a job that fits: the earlier job for which a unit that it would take is kept, and that unit's resource. */
   keeperBefore(needs: Needs | null, job: Job): { readonly keeper: Job; readonly name: string } | undefined {
     for (const name of this.#kept) {
-      const keeper = needs !== null && countOf(needs.uses, name) > 0 && this.#fit(name, needs, job)?.keeper;
+      const keeper =
+        needs !== null && this.core.policy.drawsOn(needs.uses, name) && this.#fit(name, needs, job)?.keeper;
       if (keeper) return { keeper, name };
     }
     return undefined;
@@ -144,21 +145,21 @@ export class Budget {
 
   /** The resources of which too little is left. */
   scarce(needs: Wanted, job?: Job): string[] {
-    const { resources } = this.core.policy;
+    const { policy } = this.core;
     const all = [...this.#sharersBefore(needs, job), needs];
     const awaited = this.#requestsBefore(needs, job).flatMap((request) => awaitedOfResident(this.core, request, needs));
     const overtaken = this.#overtakenBy(needs, job);
-    return Object.keys(needs.uses).filter((name) => {
+    return policy.resourcesOf(needs.uses).filter((name) => {
       if (awaited.includes(name)) return true;
       if (!this.#isCountable(name)) return this.#fit(name, needs, job) === undefined;
       const taken = (this.#taken.get(name) ?? 0) - totalOf(overtaken, name);
-      return taken + totalOf(all, name) > countOf(resources, name);
+      return taken + totalOf(all, name) > countOf(policy.resources, name);
     });
   }
 
   /** The shares that work should get, for each resource of which it cannot take just any free ones. */
   plannedShares(needs: Needs, job?: Job): ResourceUnits {
-    const names = Object.keys(needs.uses).filter((name) => !this.#isCountable(name));
+    const names = this.core.policy.resourcesOf(needs.uses).filter((name) => !this.#isCountable(name));
     return Object.fromEntries(
       names.map((name) => [name, listShares(this.#fit(name, needs, job)?.shares ?? NO_SHARES)]),
     );
@@ -170,14 +171,18 @@ export class Budget {
   }
 
   #fit(name: string, needs: Wanted, job: Job | undefined): Fit | undefined {
+    return this.#plan(name, needs, job).fit(needs, job);
+  }
+
+  #plan(name: string, needs: Wanted, job: Job | undefined): SharePlan {
     const asker = { job, needs };
     const key = `${name}\0${planKey(asker)}`;
     let plan = this.#plans.get(key);
     if (plan === undefined) {
-      plan = new SharePlan(this.core, name, this.#running, this.#line, asker);
+      plan = new SharePlan(this.core, name, this.#running, this.#line, asker, this.counts !== EVERYTHING);
       this.#plans.set(key, plan);
     }
-    return plan.fit(needs);
+    return plan;
   }
 
   #overtakenBy(needs: Needs, job: Job | undefined): Needs[] {

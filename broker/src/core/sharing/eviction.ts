@@ -2,8 +2,9 @@
  * Stops (evicts) idle resident executors whose resources other work needs. `Budget` counts their resources as free when
  * the next work is chosen. The chosen work still starts only when the processes that hold its resources have exited.
  */
-import type { ResourceUnits } from '@reelhost/protocol/internal';
-import { countOf, type Needs, sharesOf } from '../model/needs.js';
+import { GPU, type ResourceUnits } from '@reelhost/protocol/internal';
+import type { Job } from '../model/job.js';
+import { type Needs, sharesOf } from '../model/needs.js';
 import type { Resident } from '../model/resident.js';
 import type { Core } from '../state.js';
 import { Budget } from './budget.js';
@@ -11,19 +12,23 @@ import { connectionsOf, isBusy, mayUnload, unload } from './residents.js';
 import { freeShares, holderOf, processesOf } from './units.js';
 
 /** The resources that waiting work requests. If `units` is set, the work needs just those shares. */
-export type Demand = { readonly needs: Needs; readonly units?: ResourceUnits | undefined };
+export type Demand = { readonly needs: Needs; readonly units?: ResourceUnits | undefined; readonly job?: Job };
 
 /** The resident executors in `among` that hold resources which the waiting work lacks. */
 export function blockingResidents(
   core: Core,
-  { needs, units }: Demand,
+  { needs, units, job }: Demand,
   among: readonly Resident[] = [...core.residents.values()],
 ): Resident[] {
   if (among.length === 0) return [];
   const budget = new Budget(core);
   const processes = processesOf(among);
   for (const holder of processes) budget.hold(holder);
-  const scarce = budget.scarce(needs);
+  // A client's cards are not judged by their memory, which is why the budget must know them.
+  const cards = job === undefined &&
+    core.policy.findsCards &&
+    units?.[GPU] !== undefined && { units: { [GPU]: units[GPU] } };
+  const scarce = budget.scarce({ ...needs, ...cards }, job);
   const lacking = Object.keys(units ?? {}).map((resource) => {
     const free = freeShares(core, resource, [...[...core.holds.values()].map(holderOf), ...processes]);
     const wanted = sharesOf(units, resource);
@@ -36,7 +41,7 @@ export function blockingResidents(
     // A whole-host job needs every idle resident executor to exit. A busy executor must exit only if it holds needed
     // resources. Its jobs may just be waiting for their steps, and a whole-host step may run beside such jobs.
     if (needs.exclusive && !isBusy(core, resident)) return true;
-    if (scarce.some((each) => countOf(load.uses, each) > 0)) return true;
+    if (scarce.some((each) => core.policy.drawsOn(load.uses, each))) return true;
     return lacking.some(({ resource, lacks }) => [...sharesOf(load.units, resource).keys()].some(lacks));
   });
 }

@@ -7,7 +7,7 @@
  * Once it stops listing that request, it moves back to the position of the next one.
  */
 import { type HoldWaiter, isAhead, type Position } from '../model/hold.js';
-import { countOf, type Needs } from '../model/needs.js';
+import type { Needs } from '../model/needs.js';
 import { after, type Core } from '../state.js';
 import { Budget } from './budget.js';
 
@@ -33,9 +33,9 @@ export function positionsOf(
 }
 
 /** The position behind every job that waits for the same resources, whatever that job's priority. */
-export function lastPosition({ claims, lanes }: Core, { uses }: Needs): Position {
+export function lastPosition({ claims, lanes, policy }: Core, { uses }: Needs): Position {
   const isCompetitor = (other: Needs): boolean =>
-    other.exclusive || Object.keys(uses).some((name) => countOf(other.uses, name) > 0);
+    other.exclusive || Object.keys(uses).some((name) => policy.drawsOn(other.uses, name));
   const priority = claims.reduce(
     (least, { job, needs }) => (isCompetitor(needs) ? Math.min(least, job.priority) : least),
     0,

@@ -20,7 +20,7 @@ export function reloadPolicy(core: Core, peer: Peer, request: RequestRef): void 
   const policy = core.world.reloadPolicy();
   if (typeof policy === 'string') return refuse(core, peer, request, 'invalid_policy', policy);
   const before = core.policy;
-  core.policy = new Policy(policy);
+  core.policy = new Policy(policy, core.gpus.cards);
   for (const each of core.peers.values()) identify(core, each);
   reconcileKeptOps(core, before);
   forgetRemovedExecutors(core, before);

@@ -17,11 +17,11 @@ import type { Peer } from '../model/peer.js';
 import { type Load, Resident, type ResidentRecord } from '../model/resident.js';
 import { after, type Core, hostTime, log } from '../state.js';
 import type { Budget } from './budget.js';
+import { pickUnits } from './choosers.js';
 import { declaredTasks, isExecutorPaused } from './paused-executors.js';
 import { registryChanged, withdraw } from './registry.js';
 import { serversOf } from './servers.js';
 import { standIn } from './standby.js';
-import { pickUnits } from './units.js';
 
 /** The shortest time for which a process stays loaded, because it may register its tasks in several messages. */
 const REGISTER_MS = 300;

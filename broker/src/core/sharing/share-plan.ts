@@ -11,18 +11,11 @@
  * chosen only if no others fit.
  */
 import type { Job } from '../model/job.js';
-import { countOf, ownCount, sharesOf, type Wanted } from '../model/needs.js';
-import {
-  chooseShares,
-  fits,
-  NO_SHARES,
-  possibleUnits,
-  type Shares,
-  sumShares,
-  totalShares,
-  without,
-} from '../model/shares.js';
+import { sharesOf, type Wanted } from '../model/needs.js';
+import { type Choice, NO_SHARES, type Shares, sumShares, totalShares, without } from '../model/shares.js';
 import type { Core } from '../state.js';
+import type { ShareRequest } from './card-choice.js';
+import { type Chooser, chooserOf } from './choosers.js';
 import { overtakes, type Waiter } from './turns.js';
 import { freeShares, type Holder, listedShares, wholeUnits } from './units.js';
 
@@ -39,7 +32,7 @@ export function planKey({ job, needs: { shared, units } }: Entry): string {
 }
 
 export class SharePlan {
-  readonly #all: Shares;
+  readonly #chooser: Chooser;
   #free: Shares;
   /** The shares of the resident executors that are busy, or that placed work needs. */
   readonly #residents = new Map<string, Shares>();
@@ -54,6 +47,7 @@ export class SharePlan {
   /**
    * @param line the waiting work in its order. It may grow while the plan is in use.
    * @param asker any work with this plan's {@link planKey}
+   * @param ignoresReadings whether to ask only what the host's own work leaves of its cards
    */
   constructor(
     private readonly core: Core,
@@ -61,29 +55,37 @@ export class SharePlan {
     running: readonly Holder[],
     private readonly line: readonly Entry[],
     private readonly asker: Entry,
+    ignoresReadings: boolean,
   ) {
-    this.#all = listedShares(core, name);
+    const isEvictable = (executor: string): boolean => !this.#residents.has(executor);
+    this.#chooser = chooserOf(core, name, listedShares(core, name), { ignoresReadings, isEvictable });
     this.#free = freeShares(core, name, running);
     for (const { needs } of running)
       if (needs?.shared !== undefined) this.#residents.set(needs.shared.executor, this.#loaded(needs.shared.executor));
   }
 
   /** Where `needs` would go behind the whole line, or undefined if it must wait. It takes no shares. */
-  fit(needs: Wanted): Fit | undefined {
-    const least = needs.units === undefined ? ownCount(needs, this.name) : 0;
+  fit(needs: Wanted, job: Job | undefined): Fit | undefined {
+    const least = needs.units === undefined ? this.#chooser.least(needs) : 0;
     for (; least <= totalShares(this.#free); this.#placed++) {
       const other = this.line[this.#placed];
-      if (other === undefined) return this.#fitLast(needs);
-      if (countOf(other.needs.uses, this.name) === 0 && other.needs.units === undefined) continue;
+      if (other === undefined) return this.#fitLast(needs, job);
+      if (!this.core.policy.drawsOn(other.needs.uses, this.name) && other.needs.units === undefined) continue;
       if (!overtakes(this.core, this.asker, other)) this.#claim(other);
     }
     return undefined;
   }
 
-  #fitLast(needs: Wanted): Fit | undefined {
-    const { free, taken, held } = this.#place(needs, NO_SHARES);
+  /** The units that could hold the job. A job that needs only the shares of its loaded executor could use no other. */
+  possibleUnits({ uses, shared }: Wanted, job: Job | undefined): string[] {
+    const held = this.#loaded(shared?.executor ?? '');
+    return this.#chooser.possible(held.size > 0 ? { uses, shared, held, job } : { uses, job });
+  }
+
+  #fitLast(needs: Wanted, job: Job | undefined): Fit | undefined {
+    const { free, shares: taken, held, fits } = this.#place(needs, job, NO_SHARES);
     const isOverfull = (unit: string): boolean => (free.get(unit) ?? 0) < 0;
-    if ([...taken.keys()].some(isOverfull)) return undefined;
+    if (!fits || [...taken.keys()].some(isOverfull)) return undefined;
     if ([...held.keys()].some((unit) => this.#claimed.has(unit) && isOverfull(unit))) return undefined;
     // An earlier job may have been given the shares for the load, but this one would begin it.
     const begun = needs.shared !== undefined && this.#loaded(needs.shared.executor).size === 0 ? held.keys() : [];
@@ -93,15 +95,14 @@ export class SharePlan {
 
   /** Subtracts the shares of waiting work. It leaves the asker's fixed shares free if it fits elsewhere. */
   #claim({ needs, job, keeps }: Entry): void {
-    const { free, taken, held } = this.#place(needs, this.#fixedShares(this.asker.needs));
+    const { free, shares: taken, held } = this.#place(needs, job, this.#fixedShares(this.asker.needs));
     this.#free = free;
     for (const unit of taken.keys()) this.#claimed.add(unit);
-    if (needs.shared !== undefined) this.#residents.set(needs.shared.executor, held);
+    // An executor whose load finds no card is not placed, or its later jobs would seem to need none.
+    if (needs.shared !== undefined && held.size > 0) this.#residents.set(needs.shared.executor, held);
     if (keeps !== this.name) return;
-    const loaded = this.#loaded(needs.shared?.executor ?? '');
-    const count = loaded.size > 0 ? ownCount(needs, this.name) : countOf(needs.uses, this.name);
     this.#keeper = job;
-    this.#kept = wholeUnits(this.core, this.name, possibleUnits(this.#all, count, loaded));
+    this.#kept = wholeUnits(this.core, this.name, this.possibleUnits(needs, job));
   }
 
   /** The shares that work has no choice about, unless they are subtracted already. */
@@ -111,37 +112,37 @@ export class SharePlan {
   }
 
   /** The shares that work would take, those that its resident executor would hold, and those that would stay free. */
-  #place(needs: Wanted, spared: Shares): { taken: Shares; held: Shares; free: Shares } {
-    const { shared } = needs;
+  #place(needs: Wanted, job: Job | undefined, spared: Shares): Choice & { held: Shares; free: Shares } {
+    const { uses, shared } = needs;
     const fixed = this.#fixedShares(needs);
-    const choose = (free: Shares, count: number, held?: Shares): Shares =>
-      count === 0 ? NO_SHARES : this.#choose(free, count, held, spared, this.#idleShares(shared?.executor));
+    const choose = (free: Shares, request: ShareRequest): Choice =>
+      this.#choose(free, { ...request, job }, spared, this.#idleShares(shared?.executor));
     if (shared === undefined) {
-      const taken = fixed.size > 0 ? fixed : choose(this.#free, countOf(needs.uses, this.name));
-      return { taken, held: NO_SHARES, free: without(this.#free, taken) };
+      const choice = fixed.size > 0 ? { shares: fixed, fits: true } : choose(this.#free, { uses });
+      return { ...choice, held: NO_SHARES, free: without(this.#free, choice.shares) };
     }
     const placed = this.#residents.get(shared.executor);
     const isLoading = placed === undefined && fixed.size === 0;
-    const loading = isLoading ? choose(this.#free, countOf(shared.uses, this.name)) : NO_SHARES;
-    const held = placed ?? (isLoading ? loading : fixed);
+    const loading = isLoading ? choose(this.#free, { uses: shared.uses }) : { shares: NO_SHARES, fits: true };
+    const held = placed ?? (isLoading ? loading.shares : fixed);
     const free = placed === undefined ? without(this.#free, held) : this.#free;
-    const own = choose(free, ownCount(needs, this.name), held);
-    return { taken: sumShares([loading, own]), held, free: without(free, own) };
+    const own = choose(free, { uses, shared, held });
+    const shares = sumShares([loading.shares, own.shares]);
+    return { shares, fits: loading.fits && own.fits, held, free: without(free, own.shares) };
   }
 
   /** Chooses shares. If it can, it avoids the kept units above all, then the `spared` shares, then the `idle` ones. */
-  #choose(free: Shares, count: number, held: Shares | undefined, spared: Shares, idle: Shares): Shares {
+  #choose(free: Shares, request: ShareRequest, spared: Shares, idle: Shares): Choice {
     const avoidable = [idle.size > 0 ? [sumShares([idle, spared])] : [], spared.size > 0 ? [spared] : [], NO_SHARES];
-    let shares = NO_SHARES;
+    let choice: Choice = { shares: NO_SHARES, fits: false };
     for (const open of this.#kept.size > 0 ? [without(free, this.#kept), free] : [free]) {
-      if (open !== free && totalShares(open) < count) continue;
+      if (open !== free && totalShares(open) < this.#chooser.least(request)) continue;
       for (const avoided of avoidable.flat()) {
-        const left = without(open, avoided);
-        shares = chooseShares(this.#all, left, count, held);
-        if (fits(shares, left)) return shares;
+        choice = this.#chooser.choose(without(open, avoided), request);
+        if (choice.fits) return choice;
       }
     }
-    return shares;
+    return choice;
   }
 
   #idleShares(except: string | undefined): Shares {

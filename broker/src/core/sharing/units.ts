@@ -13,17 +13,7 @@ import { type Hold, type HoldWaiter, NO_JOB } from '../model/hold.js';
 import type { ExecutionTerms } from '../model/job.js';
 import { countOf, type Needs, ownCount, sharedUnits, sharesOf, unitsOf, type Wanted } from '../model/needs.js';
 import { processNeeds, type Resident } from '../model/resident.js';
-import {
-  chooseShares,
-  firstShares,
-  fits,
-  listShares,
-  NO_SHARES,
-  type Shares,
-  sumShares,
-  totalShares,
-  without,
-} from '../model/shares.js';
+import { firstShares, fits, NO_SHARES, type Shares, sumShares, totalShares, without } from '../model/shares.js';
 import type { Core } from '../state.js';
 
 /** An execution, a client or a resident executor's process that holds resources. */
@@ -42,24 +32,7 @@ function allHolders(core: Core): Holder[] {
   return [...[...core.holds.values()].map(holderOf), ...processesOf(core.residents.values())];
 }
 
-/**
- * Picks free units for `needs`, after the caller has checked the capacity. Undefined if no resource has named units.
- * @param planned the shares that `Budget` has chosen, because no earlier work waits for them
- */
-export function pickUnits(core: Core, needs: Needs, planned: ResourceUnits): ResourceUnits | undefined {
-  const picked = Object.keys(needs.uses).flatMap((name) => {
-    const shared = sharesOf(residentUnits(core, needs), name);
-    if (!core.policy.units.has(name) && shared.size === 0) return [];
-    const free = freeShares(core, name);
-    let own = sharesOf(planned, name);
-    if (own.size === 0 || !fits(own, free))
-      own = chooseShares(listedShares(core, name), free, ownCount(needs, name), shared);
-    return [[name, [...listShares(shared), ...listShares(own)]] as const];
-  });
-  return picked.length === 0 ? undefined : Object.fromEntries(picked);
-}
-
-function residentUnits(core: Core, needs: Needs | null): ResourceUnits | undefined {
+export function residentUnits(core: Core, needs: Needs | null): ResourceUnits | undefined {
   return needs?.shared && core.residents.get(needs.shared.executor)?.load?.units;
 }
 
@@ -99,15 +72,16 @@ function heldShares(core: Core, name: string, holders: readonly Holder[]): { hel
     if (needs === null || lenderOf(core, holder) !== undefined) continue;
     const own = ownShares(core, holder, name);
     held.push(own);
-    // A client keeps its whole unit, even if a reload has given that more shares.
-    if (isClient) held.push(firstShares(without(wholeUnits(core, name, own.keys()), own), Number.POSITIVE_INFINITY));
+    // A client, and a holder of whole cards, keeps its whole unit, even if a reload has given that more shares.
+    const isWhole = isClient || (core.policy.isCards(name) && needs.shared === undefined && ownCount(needs, name) > 0);
+    if (isWhole) held.push(firstShares(without(wholeUnits(core, name, own.keys()), own), Number.POSITIVE_INFINITY));
     unnamed += Math.max(0, ownCount(needs, name) - totalShares(own));
     if (needs.shared !== undefined) residents.add(needs.shared.executor);
   }
   for (const executor of residents) {
     const load = core.residents.get(executor)?.load;
     held.push(sharesOf(load?.units, name));
-    unnamed += countOf(load?.uses ?? {}, name) - unitsOf(load?.units, name).length;
+    unnamed += Math.max(0, countOf(load?.uses ?? {}, name) - unitsOf(load?.units, name).length);
   }
   return { held: sumShares(held), unnamed };
 }
@@ -120,9 +94,9 @@ export function freeShares(core: Core, name: string, holders: readonly Holder[] 
 
 /** Whether any free share of a resource is as good as any other, so that it is enough to count them. */
 export function isCountable(core: Core, name: string): boolean {
+  if (core.policy.divided.has(name)) return false;
   const all = core.policy.units.get(name);
-  if (all === undefined) return true;
-  return !core.policy.divided.has(name) && fits(heldShares(core, name, allHolders(core)).held, all);
+  return all === undefined || fits(heldShares(core, name, allHolders(core)).held, all);
 }
 
 /**

@@ -3,15 +3,17 @@
  * that holds any. This file counts only running work; step-queue.ts adds waiting work.
  */
 import { wholeOfQueue } from '@reelhost/protocol';
+import { GPU, GPU_GIB, withoutGpus } from '@reelhost/protocol/internal';
 import { executionOf } from '../jobs/executions.js';
 import type { Execution } from '../model/execution.js';
 import type { ExecutionTerms, Job } from '../model/job.js';
 import { countOf, type Needs, sharesOf, unitsOf } from '../model/needs.js';
-import { chooseShares, fits, listShares, sumShares, without } from '../model/shares.js';
+import { type Choice, listShares, sumShares, without } from '../model/shares.js';
 import { Budget, type Counts, EVERYTHING } from '../sharing/budget.js';
+import { chooserOf, pickUnits } from '../sharing/choosers.js';
 import { freeSlots } from '../sharing/coordinators.js';
 import { needsOn } from '../sharing/policy.js';
-import { lenderOf, pickUnits } from '../sharing/units.js';
+import { lenderOf } from '../sharing/units.js';
 import type { Core } from '../state.js';
 
 /**
@@ -73,16 +75,35 @@ export function positionSource(core: Core, job: Job): Job | undefined {
  * wait for the other's.
  */
 export function loanFault(core: Core, ancestors: Ancestors, needs: Needs | null): string | undefined {
-  const held = lendersAmong(ancestors, needs)[0]?.terms.needs?.uses;
+  const [lender] = lendersAmong(ancestors, needs);
+  const held = lender?.terms.needs?.uses;
   if (needs === null) return undefined;
-  if (held === undefined) return residentFault(core, ancestors, needs);
-  if (Object.entries(needs.uses).every(([name, count]) => count <= countOf(held, name))) return undefined;
+  if (lender === undefined || held === undefined) return residentFault(core, ancestors, needs);
+  const lendsCards = holdsCards(core, lender);
+  const counted = Object.entries(lendsCards ? withoutGpus(needs.uses) : needs.uses);
+  if (
+    counted.every(([name, count]) => count <= countOf(held, name)) &&
+    (!lendsCards || hasCardsFor(core, lender, needs))
+  )
+    return undefined;
   const listed = (uses: Needs['uses']): string =>
     Object.entries(uses)
       .map(([name, count]) => `${name}=${count}`)
       .join(', ');
   const advice = 'let the job hold all that its steps need, or nothing';
   return `needs ${listed(needs.uses)}, but its job holds only ${listed(held)}; ${advice}`;
+}
+
+function holdsCards(core: Core, { terms }: Execution): boolean {
+  return core.policy.findsCards && unitsOf(terms.units, GPU).length > 0;
+}
+
+/** Whether a lender's cards could hold a step. The part of a card cannot be lent as a whole one. */
+function hasCardsFor(core: Core, lender: Execution, needs: Needs): boolean {
+  const uses = lender.terms.needs?.uses ?? {};
+  const [card = ''] = unitsOf(lender.terms.units, GPU);
+  const isPart = countOf(uses, GPU) === 0 && countOf(uses, GPU_GIB) < (core.policy.units.get(GPU)?.get(card) ?? 0);
+  return !(isPart && countOf(needs.uses, GPU) > 0) && choiceToLend(core, lender, [], needs, GPU).fits;
 }
 
 /** Why a step cannot run beside its ancestors, if it or one of them is on a resident executor. */
@@ -109,20 +130,27 @@ export function scarceForStep(core: Core, ancestors: Ancestors, needs: Needs, co
   if (lender === undefined) return new Budget(core, counts).scarce(needs);
   const loans = loansOf(core, lender, counts);
   const all = [needs, ...loans.map((terms) => terms.needs)];
-  return Object.keys(needs.uses).filter((name) => {
+  return core.policy.resourcesOf(needs.uses).filter((name) => {
+    if (name === GPU && holdsCards(core, lender)) return !choiceToLend(core, lender, loans, needs, name).fits;
     const held = countOf(lender.terms.needs?.uses ?? {}, name);
     if (all.reduce((sum, each) => sum + countOf(each?.uses ?? {}, name), 0) > held) return true;
     const isNamed = unitsOf(lender.terms.units, name).length === held;
-    return isNamed && sharesToLend(lender, loans, needs, name).length < countOf(needs.uses, name);
+    return isNamed && !choiceToLend(core, lender, loans, needs, name).fits;
   });
 }
 
 /** The shares that a step would borrow, as far as they are free. */
-function sharesToLend(lender: Execution, loans: readonly ExecutionTerms[], needs: Needs, name: string): string[] {
+function choiceToLend(
+  core: Core,
+  lender: Execution,
+  loans: readonly ExecutionTerms[],
+  { uses }: Needs,
+  name: string,
+): Choice {
   const all = sharesOf(lender.terms.units, name);
   const free = without(all, sumShares(loans.map(({ units }) => sharesOf(units, name))));
-  const chosen = chooseShares(all, free, countOf(needs.uses, name));
-  return fits(chosen, free) ? listShares(chosen) : listShares(free).filter((unit) => chosen.has(unit));
+  const choice = chooserOf(core, name, all, { ignoresReadings: true }).choose(free, { uses });
+  return choice.fits ? choice : { ...choice, shares: new Map([...free].filter(([unit]) => choice.shares.has(unit))) };
 }
 
 /**
@@ -160,10 +188,10 @@ export function takeResources(
   budget: Budget,
 ): Pick<ExecutionTerms, 'units' | 'lenders'> {
   const [lender] = lendersAmong(ancestorsOf(core, job), needs);
-  if (lender === undefined) return { units: pickUnits(core, needs, budget.plannedShares(needs, job)) };
+  if (lender === undefined) return { units: pickUnits(core, needs, budget.plannedShares(needs, job), job) };
   const loans = loansOf(core, lender, EVERYTHING);
-  const picked = Object.keys(needs.uses).flatMap((name) => {
-    const shares = sharesToLend(lender, loans, needs, name);
+  const picked = core.policy.resourcesOf(needs.uses).flatMap((name) => {
+    const shares = listShares(choiceToLend(core, lender, loans, needs, name).shares);
     return shares.length === 0 ? [] : [[name, shares] as const];
   });
   return {

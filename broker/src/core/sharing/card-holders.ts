@@ -1,0 +1,114 @@
+/** Lists the work that holds the host's found cards, and says what the host can grant. */
+import { NO_NVIDIA_SMI } from '@reelhost/daemon/gpus/listing';
+import { type Execute, type ResourceCounts, usesFault } from '@reelhost/protocol';
+import {
+  GPU,
+  GPU_GIB,
+  namesGpus,
+  namesSeveralCards,
+  type ResourceUnits,
+  withoutGpus,
+} from '@reelhost/protocol/internal';
+import { sharesOfCard } from '../model/gpus.js';
+import { type Hold, NO_JOB } from '../model/hold.js';
+import { countOf, type Needs, sharesOf } from '../model/needs.js';
+import type { Shares } from '../model/shares.js';
+import type { Core } from '../state.js';
+import { lenderOf, ownShares } from './units.js';
+
+/** An execution, a client or a resident executor's process. */
+export interface CardHolder {
+  readonly key: string;
+  /** The GiB that it holds of each card. Those of a job's resident executor, and a step's loan, do not count. */
+  readonly shares: Shares;
+  /** Undefined for a resident executor's process. */
+  readonly hold?: Hold;
+  /** The name of the resident executor whose process does the work. */
+  readonly resident?: string | undefined;
+}
+
+export function residentKey(name: string): string {
+  return `resident.${name}`;
+}
+
+export function cardHolders(core: Core): CardHolder[] {
+  const holders: CardHolder[] = [];
+  for (const [key, hold] of core.holds) {
+    const { terms } = hold.run;
+    if (terms.needs === null || terms.units === undefined || lenderOf(core, terms) !== undefined) continue;
+    const shares = new Map([...ownShares(core, terms, GPU)].filter(([, count]) => count > 0));
+    holders.push({ key, shares, hold, resident: terms.needs.shared?.executor });
+  }
+  for (const { name, load } of core.residents.values())
+    holders.push({ key: residentKey(name), shares: sharesOf(load?.units, GPU), resident: name });
+  return holders.filter(({ shares }) => shares.size > 0);
+}
+
+/** Whether a job holds a found card or waits for one. An idle resident executor and a client do not count. */
+export function hasCardWork(core: Core): boolean {
+  if (!core.policy.findsCards) return false;
+  for (const { jobId, run } of core.holds.values()) if (jobId !== NO_JOB && usesCards(run.terms.needs)) return true;
+  return awaitsCards(core);
+}
+
+/** A resident executor that waits for its first start counts as a job, because jobs may be waiting for its tasks. */
+export function awaitsCards({ policy, holdWaiters, claims }: Core): boolean {
+  if (!policy.findsCards) return false;
+  for (const { needs } of holdWaiters.values()) if (needs.shared !== undefined && usesCards(needs)) return true;
+  return claims.some(({ needs }) => usesCards(needs));
+}
+
+function usesCards(needs: Needs | null): boolean {
+  return needs !== null && namesGpus(needs.uses);
+}
+
+/** Why the host can never grant `uses`, or undefined. Until its cards are known, it assumes that they will suffice. */
+export function capacityFault({ policy, gpus }: Core, uses: ResourceCounts): string | undefined {
+  const isDeclared = !policy.findsCards && namesGpus(policy.resources);
+  if (!namesGpus(uses) || isDeclared) return usesFault(uses, policy.resources);
+  const others = usesFault(withoutGpus(uses), policy.resources);
+  if (others !== undefined || (policy.findsCards && gpus.cards === null)) return others;
+  const cards = policy.findsCards ? [...(gpus.cards?.values() ?? [])] : [];
+  if (cards.length === 0)
+    return `${usesFault(uses, policy.resources)}; it has found no NVIDIA card, because ${policy.findsCards ? gpus.whyNone : NO_NVIDIA_SMI}`;
+  const [count, gib] = [countOf(uses, GPU), countOf(uses, GPU_GIB)];
+  const large = cards.filter((card) => gib === 0 || (card.totalMib !== null && sharesOfCard(card) >= gib));
+  if (large.length >= Math.max(1, count)) return undefined;
+  if (gib === 0) return `it uses ${count} of ${GPU}, but this host has ${cards.length}`;
+  const sizes = cards.map((card) => (card.totalMib === null ? 'an unknown size' : `${sharesOfCard(card)} GiB`));
+  const wanted = count > 1 ? `${count} cards of at least ${gib} GiB each` : `${gib} GiB of one card`;
+  return `it uses ${wanted}, but this host's ${cards.length === 1 ? 'card has' : 'cards have'} ${sizes.join(', ')}`;
+}
+
+/** Whether work must wait for the first query, which decides whether the units of a declared `gpu` are cards. */
+export function awaitsFirstQuery({ policy, gpus }: Core, uses: ResourceCounts): boolean {
+  return gpus.readAt === null && policy.gpus !== undefined && !policy.findsCards && countOf(uses, GPU) > 0;
+}
+
+/** Whether these units of `gpu` are NVIDIA cards, and how the host knows. Their program then sees only those cards. */
+export function cardsOrigin({ policy, gpus }: Core, units: ResourceUnits | undefined): Execute['cards'] {
+  if (policy.gpus === undefined || sharesOf(units, GPU).size === 0) return undefined;
+  if (policy.findsCards) return 'found';
+  const declared = [...(policy.units.get(GPU)?.keys() ?? [])];
+  return namesSeveralCards(declared) && declared.every((unit) => gpus.cards?.has(unit)) ? 'declared' : undefined;
+}
+
+/** Records who holds the cards, and which have lost a holder. Call it before and after each round of dispatching. */
+export function noteHolders(core: Core): void {
+  if (!core.policy.findsCards) return;
+  const held = new Map(
+    cardHolders(core).map(({ key, shares, hold }) => [
+      key,
+      { cards: [...shares.keys()], isClient: hold?.jobId === NO_JOB },
+    ]),
+  );
+  for (const [key, { cards }] of core.gpus.held) {
+    for (const index of held.has(key) ? [] : cards) {
+      core.gpus.leftAt.set(index, core.now.mono);
+      // Only a new query can show whether the memory that was assumed to be this holder's has gone with it.
+      const card = core.gpus.cards?.get(index);
+      if (card?.unidentified.has(key) === true && card.foreign.assumedMib > 0) core.gpus.isCurrent = false;
+    }
+  }
+  core.gpus.held = held;
+}
