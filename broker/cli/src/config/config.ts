@@ -9,6 +9,7 @@ import { dirname } from 'node:path';
 import { readFailureOf, readOwnedSettings } from '@reelhost/daemon/fs/settings-file';
 import { nearest } from '@reelhost/daemon/nearest';
 import { SandboxKeys } from '@reelhost/daemon/tasks/task-keys';
+import type { HostPolicy } from '@reelhost/protocol';
 import { resolveSocketPath } from '@reelhost/sdk';
 import { parse, TomlError } from 'smol-toml';
 import type { z } from 'zod';
@@ -18,6 +19,7 @@ import { type ConfigSource, digestOf } from './config-source.js';
 import { CONFIG_VERSION, Config, keysOf } from './config-tables.js';
 import { markWholeBounds } from './offer-args.js';
 import { expandHome, type HostPaths } from './paths.js';
+import { gpuPolicy } from './resource-table.js';
 import { HOW_TO_JOIN, storedCredential } from './sender-credential.js';
 import { grantProblems } from './task-sandbox.js';
 import { asMeant } from './typed-text.js';
@@ -48,6 +50,8 @@ export type UpConfig = Omit<z.infer<typeof Config>, 'state_dir' | 'socket'> & {
    * an on-demand host sets this field, because its configuration omits some of the tables that name those files.
    */
   readonly keyFiles?: readonly string[];
+  /** How the broker asks for the host's cards, if it does. */
+  readonly gpus?: HostPolicy['gpus'];
 };
 
 /**
@@ -118,9 +122,11 @@ export function checkConfig(text: string, paths: HostPaths): UpConfig {
       ca_file: ca_file === undefined ? stored.caFile : absolute(ca_file),
     };
   };
+  const gpus = gpuPolicy(rest.resources);
   const config: UpConfig = {
     ...rest,
     file,
+    ...(gpus && { gpus }),
     stateDir: state_dir === undefined ? paths.stateDir : absolute(state_dir),
     socket: socket === undefined ? paths.socket : usableSocket(absolute(socket), file),
     bridge: bridge && {

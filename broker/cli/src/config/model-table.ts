@@ -1,10 +1,10 @@
 /** Defines the `[model]` table, and derives the bridge's flags from it. The bridge validates the address. */
 
 import { Argument } from '@reelhost/daemon/tasks/common-keys';
-import { unitsFault } from '@reelhost/protocol/internal';
+import { GPU, unitsFault } from '@reelhost/protocol/internal';
 import { z } from 'zod';
 import { flag } from './part.js';
-import { type ResourceTable, usesProblem } from './resource-table.js';
+import { type ResourceTable, usesFoundCards, usesProblem } from './resource-table.js';
 import { Executor } from './work-tables.js';
 
 const Url = z
@@ -51,7 +51,10 @@ export function checkModel({ model, bridge, resources }: Tables, context: z.Refi
   const fault = usesProblem(model.uses, resources);
   if (fault !== undefined) refuse(['uses'], fault);
   for (const [name, units] of Object.entries(model.units)) {
-    const problem = Object.hasOwn(model.uses, name) ? unitsProblem(units, resources[name]) : 'is not in uses';
+    // Which cards the host will find is not known yet.
+    const isCards = name === GPU && usesFoundCards(model.uses, resources);
+    const listed = isCards ? units.filter((unit) => /^\d+$/.test(unit)) : resources[name];
+    const problem = isCards || Object.hasOwn(model.uses, name) ? unitsProblem(units, listed) : 'is not in uses';
     if (problem !== undefined) refuse(['units', name], problem);
   }
 }

@@ -42,6 +42,8 @@ export interface PartPlan {
         readonly among: number | readonly string[] | undefined;
       }[]
     | undefined;
+  /** The names in a resident executor's `env`, which the host does not override for its cards. */
+  readonly chosenVariables?: readonly string[];
   /** The folder that a watch takes its files from. */
   readonly folder?: string;
   /** The component's CPU priority. If it is missing, the component has the priority of `up`. */

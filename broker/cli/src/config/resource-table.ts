@@ -1,10 +1,20 @@
 /** Defines `[resources]`, and validates what other tables say about resources. */
 
+import { NO_NVIDIA_SMI } from '@reelhost/daemon/gpus/listing';
+import { gpuQueryOf } from '@reelhost/daemon/gpus/nvidia-smi';
 import { nearest } from '@reelhost/daemon/nearest';
 import { jobPlaceholdersOf } from '@reelhost/daemon/tasks/command-task';
 import { readJobPlaceholder } from '@reelhost/daemon/tasks/job-placeholders';
 import { type HostPolicy, MAX_RESOURCE_COUNT, RESOURCE_NAME, type ResourceCounts, usesFault } from '@reelhost/protocol';
-import { capacityOf, unitsFault } from '@reelhost/protocol/internal';
+import {
+  capacityOf,
+  GPU,
+  GPU_GIB,
+  namesGpus,
+  namesSeveralCards,
+  unitsFault,
+  withoutGpus,
+} from '@reelhost/protocol/internal';
 import { z } from 'zod';
 
 const Count = z.int().min(1).max(MAX_RESOURCE_COUNT);
@@ -38,8 +48,25 @@ export function resourcePolicy(table: ResourceTable): Pick<HostPolicy, 'resource
   return Object.keys(units).length === 0 ? { resources } : { resources, units };
 }
 
+/** Whether `gpu` and `gpu_gib` are the cards that `nvidia-smi` lists, however many those are. */
+export function findsCards(table: ResourceTable): boolean {
+  return !namesGpus(table) && gpuQueryOf() !== undefined;
+}
+
+/** Whether work with these `uses` gets found cards. */
+export function usesFoundCards(uses: ResourceCounts, table: ResourceTable): boolean {
+  return namesGpus(uses) && findsCards(table);
+}
+
+/** How the broker asks for the cards. It need not ask if `gpu` is declared, unless its units could be several cards. */
+export function gpuPolicy(table: ResourceTable): HostPolicy['gpus'] {
+  const declared = table[GPU];
+  return !namesGpus(table) || (Array.isArray(declared) && namesSeveralCards(declared)) ? gpuQueryOf() : undefined;
+}
+
 /** Why the host can never grant `uses`, or undefined. */
-export function usesProblem(uses: ResourceCounts, table: ResourceTable): string | undefined {
+export function usesProblem(all: ResourceCounts, table: ResourceTable): string | undefined {
+  const uses = usesFoundCards(all, table) ? withoutGpus(all) : all;
   const fault = usesFault(uses, capacityOf(resourcePolicy(table)));
   const unknown = Object.keys(uses).find((name) => !Object.hasOwn(table, name));
   return fault && unknown !== undefined ? `${fault}; ${adviceFor(unknown, '1', table)}` : fault;
@@ -52,6 +79,7 @@ export function placeholderProblem(templates: readonly string[], table: Resource
     if (found?.kind === 'after' && found.number === 0) return `has {${name}}, but dependencies count from 1`;
     if (found?.kind !== 'uses') continue;
     const { resource } = found;
+    if (resource === GPU && findsCards(table)) continue;
     if (!Object.hasOwn(table, resource))
       return `has {${name}}, but there is no resource ${resource}; ${adviceFor(resource, '["0"]', table)}`;
     if (typeof table[resource] === 'number')
@@ -67,7 +95,9 @@ export function placeholderProblem(templates: readonly string[], table: Resource
 export function processVariableProblem(value: string, table: ResourceTable): string | undefined {
   const meant = jobPlaceholdersOf([value]).find((name) => {
     const found = readJobPlaceholder(name);
-    return found?.kind === 'uses' && Array.isArray(table[found.resource]);
+    return (
+      found?.kind === 'uses' && (Array.isArray(table[found.resource]) || (found.resource === GPU && findsCards(table)))
+    );
   });
   return meant && `has {${meant}}, but one process runs many jobs; read the units of each job in its handler`;
 }
@@ -80,7 +110,8 @@ export function residentProblem(
 ): string | undefined {
   const other = jobPlaceholdersOf(templates).find((name) => {
     const found = readJobPlaceholder(name);
-    return found?.kind !== 'uses' || !Object.hasOwn(uses, found.resource);
+    if (found?.kind !== 'uses') return true;
+    return !Object.hasOwn(uses, found.resource) && !(found.resource === GPU && usesFoundCards(uses, table));
   });
   return (
     placeholderProblem(templates, table) ??
@@ -89,7 +120,11 @@ export function residentProblem(
 }
 
 function adviceFor(unknown: string, value: string, table: ResourceTable): string {
-  const meant = nearest(unknown, Object.keys(table));
-  if (meant !== undefined) return `did you mean ${meant}?`;
-  return value === '1' ? `add "${unknown} = 1" to [resources]` : `add ${unknown} = ${value} to [resources]`;
+  if (unknown === GPU_GIB && findsCards(table)) return `{uses.${GPU}} names the card`;
+  const meant = nearest(unknown, [...Object.keys(table), ...(findsCards(table) ? [GPU, GPU_GIB] : [])]);
+  if (meant !== undefined && unknown !== GPU_GIB) return `did you mean ${meant}?`;
+  const advice = value === '1' ? `add "${unknown} = 1" to [resources]` : `add ${unknown} = ${value} to [resources]`;
+  if (unknown !== GPU && unknown !== GPU_GIB) return advice;
+  const why = namesGpus(table) ? `[resources] declares ${Object.hasOwn(table, GPU) ? GPU : GPU_GIB}` : NO_NVIDIA_SMI;
+  return `${advice}; the host finds no cards by itself, because ${why}`;
 }

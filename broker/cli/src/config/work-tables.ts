@@ -13,6 +13,7 @@ import {
   processVariableProblem,
   type ResourceTable,
   residentProblem,
+  usesFoundCards,
   usesProblem,
 } from './resource-table.js';
 import { combinationFaults } from './watch-settings.js';
@@ -173,6 +174,7 @@ export function checkReferences(tables: WorkTables, context: z.RefinementCtx): v
     refuse(context, ['broker', 'enabled'], "must be true for an executor's timeout_sec: the broker enforces it");
   const hasRules =
     Object.keys(resources).length > 0 ||
+    [...tables.executor, ...task].some(({ uses }) => usesFoundCards(uses, resources)) ||
     [...tables.executor, ...task].some(
       (block) => block.exclusive || block.ignore_pause || 'max_silence_sec' in block || 'retries' in block,
     );

@@ -27,6 +27,7 @@ import { checkParts } from '../up/plan/part-check.js';
 import { type PartPlan, planParts } from '../up/plan/plan.js';
 import { version } from '../version.js';
 import { checkBencher } from './bencher-checks.js';
+import { checkCards } from './gpu-checks.js';
 import { checkBroker, checkDevice, checkLimits, checkPlatform, checkSystemCalls } from './host-checks.js';
 import { checkModel } from './model-checks.js';
 import { checkGateway, flagsOfPart } from './network-checks.js';
@@ -77,6 +78,7 @@ export async function doctor(
     ...(otherWork && ffmpeg === undefined
       ? executors.map((result) => withOptionalFfmpeg(result, otherWork))
       : executors),
+    await checkCards(config, host),
     await checkDevice(config?.bridge),
     pass('executors', `built in: ${EXECUTOR_NAMES.join(', ')}`),
     ...(await checkGateway(config?.bridge?.gateway, config?.bridge?.ca_file, flagsOfPart(config, 'bridge'))),

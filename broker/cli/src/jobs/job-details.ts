@@ -38,6 +38,8 @@ export interface JobDetails {
   readonly usedUnits: Readonly<Record<string, readonly string[]>>;
   /** The sampled peak memory of its last attempt. Null until it has ended, and without a sample. */
   readonly peakMemoryBytes: number | null;
+  /** The sampled peak of its last attempt's memory on the host's found cards, so far. Null without a sample. */
+  readonly peakGpuMemoryBytes: number | null;
   /** Whether the job needs the whole host. */
   readonly exclusive: boolean;
   /** The folder that it was submitted from. Null if the client gave none. */
@@ -89,6 +91,10 @@ export async function readDetails(client: BrokerClient, id: string): Promise<Job
       units: job.units ?? {},
       usedUnits: job.used_units ?? {},
       peakMemoryBytes: stateDir && lastStart ? readPeakMemory(outputDirOf(stateDir), id, lastStart) : null,
+      peakGpuMemoryBytes:
+        stateDir && job.started_at
+          ? readPeakMemory(outputDirOf(stateDir), id, job.started_at, 'peak-gpu-memory')
+          : null,
       exclusive: job.exclusive === true,
       cwd: job.cwd || null,
       submitter: job.submitter,

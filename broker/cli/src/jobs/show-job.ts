@@ -259,6 +259,7 @@ function factLines(
     JSON.stringify(value, (key, member: unknown) => (/^std(?:out|err|errTail)$/.test(key) ? undefined : member));
   const errorLabel = state === 'running' || state === 'waiting' ? 'last error' : 'error';
   const memory = job.peakMemoryBytes === null ? [] : [formatBytes(Math.ceil(job.peakMemoryBytes / MIB) * MIB)];
+  const gpuMemory = job.peakGpuMemoryBytes === null ? [] : [`${formatBytes(job.peakGpuMemoryBytes)} of GPU memory`];
   const facts = {
     task: name !== undefined && !job.task.startsWith('reelhost.') && job.task,
     command: job.command,
@@ -273,7 +274,7 @@ function factLines(
     'run if': job.runIf !== 'success' && job.runIf,
     uses: [...(job.exclusive ? ['the whole host'] : []), ...uses].join(', '),
     holds: unitTexts(job.units).join('; '),
-    used: [...memory, ...unitTexts(job.usedUnits)].join(', '),
+    used: [...memory, ...gpuMemory, ...unitTexts(job.usedUnits)].join(', '),
     attempts: `${attempt} of ${Math.max(attempt, maxAttempts)}${interrupted}`,
     result: job.resultJson && (job.task.startsWith('reelhost.') ? brief(JSON.parse(job.resultJson)) : job.resultJson),
     [errorLabel]: error && `${error['type']}: ${String(error['message']).replaceAll('\n', ' ')}`,

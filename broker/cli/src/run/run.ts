@@ -10,12 +10,14 @@ import { removeChunks } from '@reelhost/daemon/encodes/kept-chunks';
 import { LOCAL_RUN_TASK, removeLocalOrder } from '@reelhost/daemon/encodes/local-run';
 import { isRecording } from '@reelhost/daemon/encodes/recordings';
 import { bytesOf, MAX_FILE_NAME_BYTES } from '@reelhost/media/internal';
+import { namesGpus } from '@reelhost/protocol/internal';
 import type { BrokerClient, JobOutcome } from '@reelhost/sdk';
 import { withJobHost } from '../client/caller/enclosing-job.js';
 import { asCommandError } from '../client/connect/broker-access.js';
 import { requireStateDir } from '../client/connect/connection.js';
 import { keepHost, openHost, untilLost } from '../client/host/local-host.js';
 import { clearFleetOf } from '../client/jobs/cancelled-encode.js';
+import { checkCards } from '../client/jobs/job-cards.js';
 import { type JobFlags, jobOptions } from '../client/jobs/job-options.js';
 import { printPauseNotices } from '../client/jobs/pause-notice.js';
 import { INTERRUPTED } from '../client/progress/job-progress.js';
@@ -145,6 +147,7 @@ async function runJob(command: Command, given: RunOptions): Promise<number> {
     // Add `allowDamaged` to the step's hashed `work` only if it is set, so that a step without it still matches the
     // hash that an earlier release has stored.
     if (command.allowDamaged === true) work.push(true);
+    if (namesGpus(options.uses ?? {})) await checkCards(client);
     const terms = { ...(await jobOptions(client, options)), ...(step && stepTerms(step, work)) };
     const argv = await savePipedLists(command.argv, stateDir, newId);
     pipes = await openPipes(argv, stateDir, runningHost(options).socket);

@@ -27,6 +27,7 @@ import { readRunningWatches, type WatchStatus } from '../client/state-dir/watch-
 import { type PathOptions, runningHost } from '../config/paths.js';
 import { fieldsOf, isFields, numberOf, textOf } from '../core/json-fields.js';
 import { formatBytes } from '../terminal/amounts.js';
+import { gpuTroubles } from './gpus.js';
 import { modelWarnings } from './model-relay.js';
 import { type OfferStatus, offerWarnings, readOffers } from './offers.js';
 import { readSharing, type Sharing } from './sharing.js';
@@ -78,12 +79,15 @@ type Up = HostStatus['up'];
 /** The status warns once the journal's write-ahead log has reached this share of its size limit. */
 const WAL_WARNING_SHARE = 1 / 4;
 
-/** Reads the status from all sources. A missing component causes no exception. */
-export async function readHostStatus(options: PathOptions): Promise<HostStatus> {
+/**
+ * Reads the status from all sources. A missing component causes no exception.
+ * @param gpusWithinMs makes the broker query the cards, and says how long to wait for that
+ */
+export async function readHostStatus(options: PathOptions, gpusWithinMs?: number): Promise<HostStatus> {
   const { socket, publicSocket } = runningHost(options);
   const [answer, sharing, located] = await Promise.all([
     readBrokerStatus(socket),
-    readSharing(socket),
+    readSharing(socket, gpusWithinMs),
     locateHost(options),
   ]);
   const isAbsent = answer.code === 'broker_not_running' && socket !== publicSocket;
@@ -100,6 +104,7 @@ export async function readHostStatus(options: PathOptions): Promise<HostStatus> 
     ...bridgeTroubles('bencher', bencher, up),
     ...(up?.alive === true ? upTroubles(up, broker) : []),
     ...stuckTroubles(broker, up?.alive === true ? up.parts : []),
+    ...gpuTroubles(broker),
     ...(await watchTroubles(watches)),
   ];
   const runs = broker.code !== 'broker_not_running' || bridge.alive || bencher.alive || up?.alive === true;

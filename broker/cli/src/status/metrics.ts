@@ -6,12 +6,16 @@
 
 import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { temporaryName } from '@reelhost/daemon/fs/whole-file';
+import { MIB_PER_GIB } from '@reelhost/daemon/gpus/listing';
 import { series } from '@reelhost/daemon/prometheus';
 import { JOB_STATES } from '@reelhost/sdk';
 import { expandHome, type PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { version } from '../version.js';
+import type { CardView } from './gpus.js';
 import { type HostStatus, readHostStatus } from './host-status.js';
+
+const BYTES_PER_MIB = 1_048_576;
 
 /** The value of a series, and its label if it has one. */
 type Sample = readonly [value: number | null, ...labels: (readonly [name: string, value: string])[]];
@@ -50,6 +54,7 @@ export function metricsOf({
   up,
   work,
   resources,
+  gpus,
   sourceCache,
 }: HostStatus): string {
   const { stats } = broker;
@@ -60,6 +65,15 @@ export function metricsOf({
     known(`${name}_total`, 'counter', help, samples);
   const perResource = (field: 'capacity' | 'used' | 'waiting'): Sample[] =>
     resources.map((resource) => [resource[field], ['resource', resource.name]]);
+  const cards = gpus?.found === true ? gpus.cards : [];
+  const perCard = (sampleOf: (card: CardView) => number | null): Sample[] =>
+    cards.map((card) => [sampleOf(card), ['gpu', card.index], ['name', card.name]]);
+  const bytes = (mib: number | null): number | null => (mib === null ? null : mib * BYTES_PER_MIB);
+  const heldMib = ({ holders, total_mib: totalMib }: CardView): number | null =>
+    holders.some(({ gib }) => gib === null)
+      ? totalMib
+      : holders.reduce((sum, { gib }) => sum + (gib ?? 0), 0) * MIB_PER_GIB;
+  const ageMs = cards.length === 0 ? null : (gpus?.age_ms ?? null);
   return [
     gauge('info', 'The version of the command that wrote this.', [1, ['version', version]]),
     gauge('running', 'Whether any process of the host is running.', [state === 'not_running' ? 0 : 1]),
@@ -91,6 +105,24 @@ export function metricsOf({
     gauge('resource_capacity', 'Units of a resource.', ...perResource('capacity')),
     gauge('resource_used', 'Units that jobs hold.', ...perResource('used')),
     gauge('resource_waiting', 'Jobs that wait for a resource.', ...perResource('waiting')),
+    gauge('gpu_memory_bytes', 'Memory of a found card.', ...perCard((card) => bytes(card.total_mib))),
+    gauge('gpu_used_bytes', 'Used memory at the last query.', ...perCard((card) => bytes(card.used_mib))),
+    gauge(
+      'gpu_foreign_bytes',
+      "Other programs' memory at the last query.",
+      ...perCard((card) => bytes(card.foreign_mib)),
+    ),
+    gauge('gpu_held_bytes', 'Memory that its holders have declared.', ...perCard((card) => bytes(heldMib(card)))),
+    gauge(
+      'gpu_holders',
+      'Jobs, resident executors and clients that hold a card, by task.',
+      ...cards.flatMap(({ index, holders }) =>
+        [...new Set(holders.map(({ task }) => task))].map(
+          (task): Sample => [holders.filter((each) => each.task === task).length, ['gpu', index], ['task', task]],
+        ),
+      ),
+    ),
+    gauge('gpu_query_age_seconds', 'Time since the last query of nvidia-smi.', [ageMs === null ? null : ageMs / 1_000]),
     gauge('disk_free_bytes', 'Free space on the disk of the state directory.', [stats?.space?.free_bytes ?? null]),
     gauge('source_cache_bytes', 'Disk space of the source cache.', [sourceCache.bytes]),
     gauge('source_cache_objects', 'Objects in the source cache.', [sourceCache.objects]),

@@ -1,14 +1,18 @@
 /** Reads and formats who holds and awaits the host's resources, and which schedules fire next. */
+
 import { isCommandTask } from '@reelhost/daemon/commands/command-order';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run-task';
 import type { DemandView, ResourcesView } from '@reelhost/protocol';
+import { GPU, type GpusView } from '@reelhost/protocol/internal';
 import { inspect } from '../client/connect/connection.js';
+import { freshGpus } from '../client/connect/gpus.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';
 import { findHolder } from '../client/jobs/history.js';
 import { jobName } from '../client/jobs/job-names.js';
 import { readSchedules } from '../client/jobs/schedule-list.js';
 import { formatDuration, formatMoment } from '../terminal/amounts.js';
 import { type Colors, plain } from '../terminal/terminal.js';
+import { gpuLines } from './gpus.js';
 
 const SHOWN = 3;
 const INDENT = ' '.repeat(10);
@@ -23,21 +27,34 @@ export interface ScheduleStatus {
 /** The use of the host's resources, and its schedules. The lists are empty if the broker does not answer. */
 export interface Sharing {
   readonly resources: ResourcesView['resources'];
+  /** The host's NVIDIA cards. Null if it does not ask `nvidia-smi` for them. */
+  readonly gpus: GpusView | null;
   /** The jobs that need the whole host. */
   readonly wholeHost: DemandView;
   /** The active schedules, in the order in which they will fire. */
   readonly schedules: readonly ScheduleStatus[];
 }
 
-const NOTHING: Sharing = { resources: [], wholeHost: { holders: [], waiting: 0, waiters: [] }, schedules: [] };
+const NOTHING: Sharing = {
+  resources: [],
+  gpus: null,
+  wholeHost: { holders: [], waiting: 0, waiters: [] },
+  schedules: [],
+};
 
-/** Reads resources and schedules from the broker. Returns empty lists on any error. */
-export function readSharing(socket: string): Promise<Sharing> {
+/**
+ * Reads resources and schedules from the broker. Returns empty lists on any error.
+ * @param gpusWithinMs makes the broker query the cards, and says how long to wait for that
+ */
+export function readSharing(socket: string, gpusWithinMs?: number): Promise<Sharing> {
   return askBroker(socket, ANSWER_WITHIN_MS, async (client) => {
     const [{ data }, all] = await Promise.all([inspect(client, 'resources'), readSchedules(client)]);
     const schedules = all.flatMap(({ id, task, nextAt }) => (nextAt ? [{ id, task, nextAt: Date.parse(nextAt) }] : []));
+    const isRefreshed = data.gpus?.found === true && gpusWithinMs !== undefined;
+    const gpus = isRefreshed ? await freshGpus(client, gpusWithinMs) : data.gpus;
     return {
       resources: data.resources,
+      gpus: gpus ?? null,
       wholeHost: data.host,
       schedules: schedules.sort((a, b) => a.nextAt - b.nextAt),
     };
@@ -61,16 +78,20 @@ export async function readEncodeNames(socket: string, { resources, wholeHost }: 
 
 /** The lines for `reelhost status`. */
 export function sharingLines(
-  { resources, wholeHost, schedules }: Sharing,
+  { resources, gpus, wholeHost, schedules }: Sharing,
   names: EncodeNames,
   colors: Colors,
 ): string[] {
+  // The lines of each found card name its holders.
+  const shown = (each: Sharing['resources'][number]): DemandView =>
+    each.name === GPU && gpus?.found === true ? { ...each, holders: [] } : each;
   const head = `${colors.bold('resource')}  `;
   const lines = [
     ...resources.flatMap((each) => [
       `${head}${each.name}, ${each.used} of ${each.capacity} in use${freeText(each)}`,
-      ...demandLines(each, names),
+      ...demandLines(shown(each), names),
     ]),
+    ...gpuLines(gpus, (holder) => holderName(holder, names), colors),
     ...(wholeHost.holders.length + wholeHost.waiting === 0
       ? []
       : [`${head}the whole host`, ...demandLines(wholeHost, names)]),
@@ -99,9 +120,13 @@ function freeText({ units = [], holders }: Sharing['resources'][number]): string
   return free.length === 0 ? '' : `; free: ${free.join(', ')}`;
 }
 
+function holderName({ job_id, task }: { job_id: string; task: string }, names: EncodeNames): string {
+  return `${job_id === '' ? 'the' : `${job_id.slice(0, 8)} `} ${names.get(job_id) ?? taskText(task)}`;
+}
+
 function demandLines({ holders, waiters, waiting }: DemandView, names: EncodeNames): string[] {
-  const named = ({ job_id, task, count }: { job_id: string; task: string; count: number }): string =>
-    `${job_id === '' ? 'the' : `${job_id.slice(0, 8)} `} ${names.get(job_id) ?? taskText(task)}${count > 1 ? ` ×${count}` : ''}`;
+  const named = (each: DemandView['waiters' | 'holders'][number]): string =>
+    `${holderName(each, names)}${each.count > 1 ? ` ×${each.count}` : ''}`;
   const shown = waiters.slice(0, SHOWN);
   return [
     ...holders.map((holder) => {

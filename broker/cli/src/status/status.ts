@@ -24,6 +24,8 @@ import { sourceCacheLines } from './source-cache.js';
 import { watchLines } from './watches.js';
 
 const WATCH_EVERY_MS = 1_000;
+/** How long to wait for a query of the cards. After that, the status shows the last answer. */
+const GPUS_WITHIN_MS = 4_000;
 const NO_ENCODER = 'no encoder works';
 
 /** Prints the status once, or every second until interrupted. */
@@ -32,7 +34,7 @@ export async function status(
 ): Promise<number> {
   const colors = colorsFor(process.stdout, options.color);
   if (options.watch !== true) {
-    const found = await readHostStatus(options);
+    const found = await readHostStatus(options, GPUS_WITHIN_MS);
     if (options.json === true) printJson(found);
     else print(...describe(found, await readEncodeNames(runningHost(found).socket, found), colors));
     return exitCodeOf(found);
@@ -45,7 +47,7 @@ export async function status(
   };
   const screen = canRedraw(process.stdout) && options.json !== true ? new LiveScreen({ quit, input }) : null;
   while (!interrupted.signal.aborted) {
-    const found = await readHostStatus(options);
+    const found = await readHostStatus(options, 0);
     if (options.json === true) printJson(found, true);
     else if (screen === null) print(summary(found));
     else {

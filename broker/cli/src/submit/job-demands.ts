@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { HOST_FILES } from '@reelhost/daemon/host/host-files';
 import { jobPlaceholdersOf } from '@reelhost/daemon/tasks/command-task';
 import { demandsOf, dependencyCountFault, type JobDemands } from '@reelhost/daemon/tasks/job-placeholders';
-import { shellWord } from '@reelhost/protocol/internal';
+import { GPU, namesGpus, shellWord } from '@reelhost/protocol/internal';
 import type { BrokerClient, EnqueueRequest } from '@reelhost/sdk';
 import { inspect, requireStateDir } from '../client/connect/connection.js';
 import { fieldsOf, listOf, numberOf, textOf } from '../core/json-fields.js';
@@ -40,8 +40,7 @@ export async function requireDemands(
   ] as const) {
     if (demands === undefined) continue;
     let fault = dependencyCountFault(demands, after.length);
-    for (const name of demands.units)
-      fault ??= await unitFault(client, task, name, Object.hasOwn(uses, name), addUses(name));
+    for (const name of demands.units) fault ??= await unitFault(client, task, name, uses, addUses(name));
     if (fault !== undefined) throw new CommandError(ExitCode.usage, `${who}: ${fault}`);
   }
 }
@@ -50,27 +49,29 @@ async function unitFault(
   client: BrokerClient,
   task: string,
   name: string,
-  isAsked: boolean,
+  uses: object,
   advice: string,
 ): Promise<string | undefined> {
-  const resource = (await inspect(client, 'resources')).data.resources.find((each) => each.name === name);
-  if (resource?.units === undefined) {
+  const { resources, gpus } = (await inspect(client, 'resources')).data;
+  const resource = resources.find((each) => each.name === name);
+  const isCards = name === GPU && gpus?.found === true;
+  if (resource?.units === undefined && !isCards) {
     const what = resource === undefined ? `there is no resource ${name}` : `${name} has no named units`;
     return `{uses.${name}}: ${what}; name its units in [resources], as in ${name} = ["0", "1"], then: reelhost reload`;
   }
-  if (isAsked || mayTaskUse(requireStateDir(client), task, name)) return undefined;
+  const holds = (all: object): boolean => (isCards ? namesGpus(all) : Object.hasOwn(all, name));
+  // If the policy is unreadable, the executor checks.
+  const ofTask = taskUses(client, task);
+  if (holds(uses) || ofTask === undefined || holds(ofTask)) return undefined;
   return `{uses.${name}}: the job would not hold ${name}; ${advice}`;
 }
 
-/**
- * Whether the host's policy gives the task this resource. True if the policy is unreadable, which leaves the check to
- * the executor.
- */
-function mayTaskUse(stateDir: string, task: string, name: string): boolean {
+/** What the host's policy gives each job of the task, or undefined if the policy is unreadable. */
+export function taskUses(client: BrokerClient, task: string): object | undefined {
   try {
-    const { tasks } = JSON.parse(readFileSync(join(stateDir, HOST_FILES.brokerPolicy), 'utf8'));
-    return Object.hasOwn(fieldsOf(fieldsOf(fieldsOf(tasks)[task])['uses']), name);
+    const { tasks } = JSON.parse(readFileSync(join(requireStateDir(client), HOST_FILES.brokerPolicy), 'utf8'));
+    return fieldsOf(fieldsOf(fieldsOf(tasks)[task])['uses']);
   } catch {
-    return true;
+    return undefined;
   }
 }

@@ -1,4 +1,5 @@
 /** Turns the words and flags of `submit` into jobs. Mistakes that need no host are rejected before a host starts. */
+import { CUDA_VARIABLES, isSetByHost } from '@reelhost/daemon/gpus/cuda-variables';
 import { TWO_INPUTS } from '@reelhost/daemon/tasks/job-placeholders';
 import { type BrokerClient, raw } from '@reelhost/sdk';
 import { inspect, requireStateDir } from '../client/connect/connection.js';
@@ -17,6 +18,7 @@ import {
   carriedValues,
   type EnvFlags,
   namesOf,
+  ownValues,
   readEnvFlags,
   requireAllowed,
   warnOfOtherValues,
@@ -118,7 +120,7 @@ export async function readSubmission(
   return {
     task,
     inputs,
-    order: taskOrder(requireStateDir(client), task, facts, env, stdin),
+    order: taskOrder(requireStateDir(client), task, facts, env, stdin, isStep),
     warning: isStep && !facts.isUnknown ? undefined : facts.warning,
     demands: facts.demands,
     isSent: facts.isSent,
@@ -171,6 +173,7 @@ function taskOrder(
   facts: TaskFacts,
   env: EnvFlags,
   stdin: Order['stdin'],
+  isStep: boolean,
 ): Order | undefined {
   const given = namesOf(env);
   if (stdin !== undefined && facts.hasStdin === true) throw usage(`${task}: ${TWO_INPUTS}`);
@@ -180,7 +183,9 @@ function taskOrder(
     openOrders(stateDir);
     requireAllowed(task, given, facts);
   }
-  const passed = facts.takesOrders && ownsHost(stateDir) ? carriedValues(facts) : {};
+  // A step sees the cards that the host has shown to its script, unless it gets cards of its own.
+  const ofScript = isStep && isSetByHost(process.env) ? ownValues(CUDA_VARIABLES) : {};
+  const passed = facts.takesOrders && ownsHost(stateDir) ? { ...carriedValues(facts), ...ofScript } : {};
   const inherited = Object.fromEntries(Object.entries(passed).filter(([name]) => !given.includes(name)));
   const brought = [...given, ...Object.keys(inherited)];
   warnOfOtherValues(facts, brought);

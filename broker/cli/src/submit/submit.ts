@@ -3,9 +3,11 @@
 import { isCommandTask } from '@reelhost/daemon/commands/command-order';
 import { wholeOfQueue } from '@reelhost/protocol';
 import type { JobLabels } from '@reelhost/protocol/internal';
+import { namesGpus } from '@reelhost/protocol/internal';
 import { BrokerError, type JobHandle } from '@reelhost/sdk';
 import { interruptSignal } from '../client/caller/interrupt-signal.js';
 import { asCommandError } from '../client/connect/broker-access.js';
+import { checkCards } from '../client/jobs/job-cards.js';
 import { jobName, jobOptions, submitter } from '../client/jobs/job-options.js';
 import { printPauseNotices } from '../client/jobs/pause-notice.js';
 import { enqueueJob, UnconfirmedJob } from '../client/jobs/unconfirmed-job.js';
@@ -19,7 +21,8 @@ import { type FollowedJob, follow } from '../wait/follow.js';
 import { followSubmitted, requireOutput } from '../wait/follow-output.js';
 import { OutcomeSpool, releaseOutcome } from '../wait/outcome-spool.js';
 import { defaultJobName } from './default-job-name.js';
-import { requireDemands } from './job-demands.js';
+import { requireDemands, taskUses } from './job-demands.js';
+import { namesOf } from './job-variables.js';
 import { type Input, withOrder } from './order-writer.js';
 import { readSubmission, type SubmissionFlags } from './submission.js';
 import { awaitStep, enqueueStep } from './submit-step.js';
@@ -66,6 +69,8 @@ export function submitTask(
       ...(!(order && isCommandTask(task)) && submitter()),
       task,
     };
+    if (namesGpus({ ...request.uses, ...taskUses(client, task) }))
+      await checkCards(client, order && namesOf(order.environment));
     await requireDemands(client, request, demands, order?.environment.templates);
     const step = stepOf(options);
     if (step !== undefined && inputs[0] !== undefined) {

@@ -3,10 +3,12 @@
  * problem.
  */
 
+import { MIB_PER_GIB } from '@reelhost/daemon/gpus/listing';
 import { shortId } from '../client/jobs/job-ids.js';
 import { GATEWAY_PAUSE } from '../client/state-dir/bridge-status.js';
 import { describePause } from '../client/state-dir/named-pauses.js';
 import { describeGate } from '../client/state-dir/work-gate.js';
+import { gibText, memoryText } from '../status/gpus.js';
 import { failedText, pauseLimitLines } from '../status/job-lines.js';
 import { formatBytes } from '../terminal/amounts.js';
 import { cellsOf, padCells } from '../terminal/cells.js';
@@ -61,7 +63,7 @@ export function notices({ host, running }: Snapshot): string[] {
 
 /** Formats the use of the counted resources, and of the slots that the host offers to remote servers. */
 export function resourceLines({ host }: Snapshot, colors: Colors): string[] {
-  const { resources, bridge, bencher } = host;
+  const { resources, gpus, bridge, bencher } = host;
   const all = resources.map(({ name, used, capacity, waiting, holders }) => {
     const notes = holders.flatMap(({ executor, resident }) => (resident ? plain(`${executor} ${resident}`) : []));
     if (waiting > 0) notes.push(`${waiting} waiting`);
@@ -81,11 +83,22 @@ export function resourceLines({ host }: Snapshot, colors: Colors): string[] {
       note: waiting ? `${waiting} waiting` : '',
     });
   }
-  const width = Math.min(MAX_NAME_WIDTH, Math.max(0, ...all.map(({ name }) => cellsOf(name))));
-  return all.map(({ name, used, capacity, note }) => {
+  const width = Math.min(
+    MAX_NAME_WIDTH,
+    Math.max(gpus?.found === true ? 'gpu 0'.length : 0, ...all.map(({ name }) => cellsOf(name))),
+  );
+  const lines = all.map(({ name, used, capacity, note }) => {
     const bar = colors.cyan(progressBar(Math.min(100, (100 * used) / Math.max(1, capacity)), BAR));
     return `  ${padCells(cut(name, width), width)}  ${bar} ${used} of ${capacity} in use${note && ` · ${note}`}`;
   });
+  const cards = (gpus?.found === true ? gpus.cards : []).map((card) => {
+    const bar = colors.cyan(progressBar(Math.min(100, (100 * (card.used_mib ?? 0)) / (card.total_mib ?? 1)), BAR));
+    const holders = card.holders.map(({ job_id: id, task }) => (id === '' ? task : id.slice(0, 8)));
+    const others = card.foreign_mib < MIB_PER_GIB ? [] : [`${gibText(card.foreign_mib)} GiB of other programs`];
+    const notes = plain([memoryText(card), card.name, ...holders, ...others].join(' · '));
+    return `  ${padCells(`gpu ${card.index}`, width)}  ${bar} ${notes}`;
+  });
+  return [...lines, ...cards];
 }
 
 function hostOf(url: string | null): string {

@@ -97,7 +97,7 @@ export class SnapshotReader {
 
   /** Reads a snapshot. It does not throw if the host is down, or goes down during the read. */
   async read(query: SnapshotQuery): Promise<Snapshot> {
-    const host = await readHostStatus(this.places);
+    const host = await readHostStatus(this.places, 0);
     if (host.broker.answers) {
       if (host.stateDir !== runningHost(this.places).stateDir)
         this.#located = { socket: host.socket, stateDir: host.stateDir };

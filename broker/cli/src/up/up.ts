@@ -2,6 +2,7 @@
  * Implements `reelhost up`, which reads the configuration, locks the state directory and runs the host. It refuses to
  * start if a broker already answers on the socket.
  */
+
 import { dirname } from 'node:path';
 import { reclaimSocket } from '@reelhost/daemon/fs/borrowed-socket';
 import { makePrivateFolder, takeStateFolder } from '@reelhost/daemon/fs/private-folder';
@@ -12,6 +13,7 @@ import { printSetupWarnings } from '../client/health/setup-warnings.js';
 import { strandedWork } from '../client/health/stranded-work.js';
 import { withheldOffersOf, withheldOfferWarning } from '../client/health/withheld-offers.js';
 import { readConfig, type UpConfig } from '../config/config.js';
+import { hiddenGpuWarnings } from '../config/gpu-warnings.js';
 import { insecureDevWarnings } from '../config/insecure-dev.js';
 import { defaultConfig, readLocalConfig } from '../config/local-config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
@@ -78,7 +80,12 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     const [notifier] = config.notify?.command ?? [];
     const problem = notifier === undefined ? null : programProblem(notifier, process.env['PATH']);
     if (problem !== null) printNotice(`warning: [notify] command: ${problem}`);
-    printSetupWarnings([...shellScriptWarnings(config.task), ...withheld, ...insecureDevWarnings(config)]);
+    printSetupWarnings([
+      ...shellScriptWarnings(config.task),
+      ...hiddenGpuWarnings(config.task),
+      ...withheld,
+      ...insecureDevWarnings(config),
+    ]);
     print(`${config.file} is valid; it starts: ${plan.parts.map(({ name }) => name).join(', ')}`);
     return ExitCode.done;
   }

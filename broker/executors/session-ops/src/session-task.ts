@@ -7,6 +7,7 @@
 import { basename } from 'node:path';
 import { listPins, releaseUnusedPins } from '@reelhost/daemon/cache/pins';
 import { flushTree, watchChanges } from '@reelhost/daemon/fs/program-output';
+import type { Grant } from '@reelhost/daemon/gpus/cuda-variables';
 import { fullDiskCode } from '@reelhost/protocol/internal';
 import { type JsonValue, readSessionOrder, TaskError } from '@reelhost/sdk';
 import { close, read, stat } from './ops/file-ops.js';
@@ -36,7 +37,7 @@ const OUTPUT_OPS: ReadonlySet<string> = new Set(['ffmpeg', 'render', 'publish'])
 const HOST_RESERVE_BYTES = 256 * 1024 ** 2;
 
 /** What the handler needs from the SDK's context. */
-export interface OpContext {
+export interface OpContext extends Grant {
   signal: AbortSignal;
   readonly timeoutMs: number;
   readonly mayPin?: boolean | undefined;
@@ -92,6 +93,7 @@ export async function runSessionOp<S extends Services>(
       signal: context.signal,
       timeLimitMs: context.timeoutMs,
       jobId: job.jobId,
+      grant: context,
       progress: holdAware((report) => context.progress(report)),
       warn: (text) => warn?.(text, job.jobId),
       services,

@@ -6,7 +6,8 @@ import { commandTaskProblem } from './command-task.js';
 import type { Fault, Settings } from './settings.js';
 import type { FleetTaskKeys } from './task-keys.js';
 
-export type FleetTaskSettings = Settings<z.infer<typeof FleetTaskKeys>, 'name' | 'concurrency'> & {
+export type FleetTaskSettings = Settings<z.infer<typeof FleetTaskKeys>, 'name'> & {
+  readonly concurrency: number;
   readonly gateway: string;
 };
 
@@ -16,7 +17,11 @@ const FLEET_NAME = /^[\w.:-]{1,59}$/;
 const GENERATED_TOKEN = /^(?:rh-sender\.\w{16}\.)?[\w-]{43}$/;
 
 /** Finds each fault that needs no disk. */
-export function* fleetTaskFaults({ name, gateway, token_file = '' }: FleetTaskSettings): Generator<Fault> {
+export function* fleetTaskFaults({
+  name,
+  gateway,
+  token_file = '',
+}: Omit<FleetTaskSettings, 'concurrency'>): Generator<Fault> {
   yield* fleetNameFaults('name', name);
   if (/[@?#]/.test(gateway)) yield ['gateway', 'must have no password or query'];
   if (GENERATED_TOKEN.test(token_file))

@@ -79,7 +79,8 @@ const JobKeys = z.object({
   name: z.string(),
   /** Values of the placeholders that a job omits. */
   defaults: z.record(z.string(), z.unknown()).optional(),
-  concurrency: z.int().min(1).max(64).default(1),
+  /** By default 1, or for a task that uses found cards, as many as those allow. */
+  concurrency: z.int().min(1).max(64).optional(),
   timeout_sec: TimeoutSec.optional(),
   /** The arguments whose values are paths that the program reads. */
   inputs: Inputs.optional(),

@@ -11,10 +11,11 @@ import type { Fault, Settings } from './settings.js';
 import type { TaskKeys } from './task-keys.js';
 import type { TaskSandbox } from './task-sandbox.js';
 
-type TaskTable = Settings<z.infer<typeof TaskKeys>, 'name' | 'command' | 'concurrency'>;
+type TaskTable = Settings<z.infer<typeof TaskKeys>, 'name' | 'command'>;
 
 /** The keys of a `[[task]]`, with an absolute `working_dir`, and what the host adds to them. */
 export interface TaskSettings extends Omit<TaskTable, 'sandbox'> {
+  readonly concurrency: number;
   readonly sandbox?: TaskSandbox | undefined;
   /** The ranges of negative numbers that may begin an argument, by the name of their placeholder. */
   readonly negatives?: Readonly<Record<string, readonly (readonly [number, number])[]>> | undefined;

@@ -205,6 +205,7 @@ export class Supervisor {
     const { resident, plan } = part;
     if (state === 'loading') {
       resident.units = units;
+      resident.cards = load.cards;
       return this.#wake(part);
     }
     if (startsWhenNeeded(part.state)) {

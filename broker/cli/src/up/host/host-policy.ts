@@ -23,6 +23,7 @@ export function policyOf(host: HostState, { config, parts }: HostPlan, present: 
   const { phase } = host;
   return {
     ...resourcePolicy(config.resources),
+    ...(config.gpus && { gpus: config.gpus }),
     ...(Object.keys(config.queues).length > 0 && { queues: config.queues }),
     tasks: Object.fromEntries(
       config.task.map(({ name, uses, exclusive, ignore_pause, cpu_priority, retries }) => [

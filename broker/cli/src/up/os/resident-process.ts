@@ -2,10 +2,12 @@
  * Tracks the supervisor's side of a resident executor's hold. Each process has a start id, and the broker holds its
  * resources for as long as the policy names that id. So the id changes only when the process and its programs are gone.
  */
+
 import { randomUUID } from 'node:crypto';
 import { realpathSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { namesGpuUnits, withCards } from '@reelhost/daemon/gpus/cuda-variables';
 import { processesWithVariable } from '@reelhost/daemon/platform/environments';
 import { processTable } from '@reelhost/daemon/platform/processes';
 import { parseVariable } from '@reelhost/daemon/tasks/command-task';
@@ -36,6 +38,8 @@ export class ResidentProcess {
   startId: string = randomUUID();
   /** The resource units of the executor's hold. */
   units: LoadView['units'] = {};
+  /** Set if those of `gpu` are NVIDIA cards. */
+  cards: LoadView['cards'];
   /** The limit on loading time, if the current process is being killed for exceeding it. */
   overdueMs: number | undefined;
   /** The `overdueMs` of the last process that has exited, until another one has loaded. */
@@ -70,7 +74,9 @@ export class ResidentProcess {
         .map((piece) => (typeof piece === 'string' ? piece : unitsOf(piece.name)))
         .join('');
     const env = Object.fromEntries(Object.entries(plan.env).map(([name, value]) => [name, filled(value)]));
-    return { ...plan, args: plan.args.map(filled), env: { ...env, [MARK_VARIABLE]: this.#host + this.startId } };
+    const namesCards = namesGpuUnits([...plan.args, ...Object.values(plan.env)]);
+    const withGpus = withCards(env, this, { variables: plan.chosenVariables ?? [], namesCards });
+    return { ...plan, args: plan.args.map(filled), env: { ...withGpus, [MARK_VARIABLE]: this.#host + this.startId } };
   }
 
   /** Kills the programs that the executor's process `pid` has left behind, and waits until they are gone. */

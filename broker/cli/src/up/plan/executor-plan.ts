@@ -7,13 +7,14 @@ import { dirname, join } from 'node:path';
 import { COMMAND_TASKS, hasOrdersFolder } from '@reelhost/daemon/commands/command-order';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run';
 import { ONLY_LOCAL_VARIABLE } from '@reelhost/daemon/encodes/local-run-task';
+import { BUS_ORDER } from '@reelhost/daemon/gpus/cuda-variables';
 import { RETRY_FAULTS_VARIABLE } from '@reelhost/daemon/host/fault-retry';
 import { socketBeside } from '@reelhost/daemon/host/login-socket';
 import { placeholdersOf } from '@reelhost/daemon/tasks/command-task';
 import { OfferKeys } from '@reelhost/daemon/tasks/offer-keys';
 import { FLEET_FLAGS, type Offer } from '@reelhost/daemon/tasks/offers';
 import { MAX_SOCKET_PATH_BYTES } from '@reelhost/protocol';
-import { SAVE_MS } from '@reelhost/protocol/internal';
+import { namesGpus, SAVE_MS } from '@reelhost/protocol/internal';
 import { withheldOffersOf } from '../../client/health/withheld-offers.js';
 import { COMMAND_FILE } from '../../command-file.js';
 import { bencherExecutor } from '../../config/bencher-table.js';
@@ -161,7 +162,7 @@ function planSentTask(block: TaskConfig, gateway: string, host: Host): PartPlan 
   const base = planFleetProcess(block, `task:${block.name}`, [FLEET_FLAGS.send], host);
   return {
     ...base,
-    rules: { ...base.rules, ...(host.config.broker.enabled && { max_concurrency: block.concurrency }) },
+    rules: { ...base.rules, ...(host.config.broker.enabled && { max_concurrency: block.concurrency ?? 1 }) },
     name: `task ${block.name}`,
     settings: fleetTaskSettingsOf(block, gateway, host.config),
     workingDir: dirname((host.config.source ?? host.config).file),
@@ -216,7 +217,15 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
   const { uses, exclusive, ignore_pause, max_silence_sec, command } = block;
   // Without this variable, Python buffers its output when that is not a terminal. A task does not get it, because an
   // unbuffered Python can lose output when a pause suspends it.
-  const base = planProcess({ ...block, env: { PYTHONUNBUFFERED: '1', ...block.env } }, brokerName(name), host);
+  const unbuffered = { PYTHONUNBUFFERED: '1' };
+  // A resident executor gets its variables with its cards. Any other serves jobs on several, and gets only the order.
+  const order =
+    !block.resident &&
+    config.gpus !== undefined &&
+    namesGpus(uses) &&
+    !block.pass_env.some((each) => each in BUS_ORDER) &&
+    BUS_ORDER;
+  const base = planProcess({ ...block, env: { ...unbuffered, ...order, ...block.env } }, brokerName(name), host);
   const rules = {
     ...base.rules,
     // `auto` makes the executor's socket private if the broker cannot look up who has connected. Only executors with a
@@ -240,7 +249,7 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
     name: `executor ${name}`,
     workingDir: block.working_dir,
     rules,
-    ...(block.resident && { resident }),
+    ...(block.resident && { resident, chosenVariables: Object.keys(block.env) }),
     ...(block.max_memory_gib && {
       maxMemoryGib: block.max_memory_gib,
       env: { ...base.env, [MEASURED_VARIABLE]: digestOf(`${config.stateDir} ${name}`) },
@@ -301,7 +310,7 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
     rules: {
       ...base.rules,
       cpu_priority: block.cpu_priority,
-      ...(host.config.broker.enabled && { max_concurrency: block.concurrency }),
+      ...(host.config.broker.enabled && { max_concurrency: slotsOf(block, host.config) }),
     },
     name: `task ${block.name}`,
     file: process.execPath,
@@ -315,6 +324,11 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
     cpuPriority: block.cpu_priority ?? host.config.guest.priority,
     ...(block.stop_signal && { stopSignal: block.stop_signal }),
   };
+}
+
+/** The found cards limit a task that uses them. Otherwise a host with four cards would run one of its jobs. */
+function slotsOf({ concurrency, uses }: TaskConfig, { gpus, resources }: UpConfig): number {
+  return concurrency ?? (gpus !== undefined && !namesGpus(resources) && namesGpus(uses) ? MAX_CONCURRENCY : 1);
 }
 
 function planProcess(

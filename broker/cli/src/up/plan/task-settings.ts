@@ -39,6 +39,6 @@ export function valuesOf<Keys extends z.ZodObject>(keys: Keys, table: z.infer<Ke
  * The broker's policy has a task's `concurrency`, so that a change needs no restart. An external broker gets no policy,
  * so the task then enforces the limit itself.
  */
-function concurrencyOf({ concurrency }: TaskConfig, { broker }: UpConfig): number {
+function concurrencyOf({ concurrency = 1 }: TaskConfig, { broker }: UpConfig): number {
   return broker.enabled ? MAX_CONCURRENCY : concurrency;
 }

@@ -1,6 +1,8 @@
 /** Decides how a job's program starts: arguments, directory and environment. */
+
 import { isAbsolute } from 'node:path';
 import type { OrderedCommand } from '@reelhost/daemon/commands/command-order';
+import { CUDA_VARIABLES, namesGpuUnits, withCards } from '@reelhost/daemon/gpus/cuda-variables';
 import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { runScript } from '@reelhost/daemon/platform/fixed-script';
 import { placeholdersOf } from '@reelhost/daemon/tasks/command-task';
@@ -35,6 +37,8 @@ export interface CommandTemplate {
   readonly outputs: readonly string[] | undefined;
   /** The templates of environment variables, by the variable's name. */
   readonly variables: Readonly<Record<string, string>>;
+  /** The task's `env`, whose values the host does not override for a job's cards. */
+  readonly chosenVariables?: Readonly<Record<string, string>> | undefined;
   readonly stdin: AfterPlaceholder | undefined;
   readonly sandbox: TaskSandbox | undefined;
   /** Whether an output from the sandbox may replace a file. If undefined, it may, but the job warns. */
@@ -68,7 +72,7 @@ type Program = Omit<Launch, 'env' | 'stdin'>;
 
 /** @throws TaskError `invalid_args`, `no_order` */
 export async function launchOf(task: CommandTemplate, env: Launch['env'], job: TaskContext): Promise<Launch> {
-  const order = orderOf(job);
+  const order = withoutOverrides(task, orderOf(job));
   // Reject a job that has a standard input from both its order and its task. `submit` checks this too, but a reload may
   // have changed the task since.
   if (order?.stdin !== undefined && task.stdin !== undefined)
@@ -76,7 +80,11 @@ export async function launchOf(task: CommandTemplate, env: Launch['env'], job: T
   const start = order?.command === undefined ? await filledTemplate(task, job) : asOrdered(order.command);
   const { cwd } = start;
   const given = order === undefined ? env : orderedVariables(env, order);
-  const variables = await jobEnvironment(given, variableTemplates(task, order), job, job.cwd ?? cwd);
+  const templates = variableTemplates(task, order);
+  const variables = withCards(await jobEnvironment(given, templates, job, job.cwd ?? cwd), job, {
+    variables: Object.keys({ ...task.chosenVariables, ...order?.named, ...order?.templates }),
+    namesCards: job.cards !== undefined && namesGpuUnits([...task.templates, ...Object.values(templates)]),
+  });
   // Keep the submitter's PWD if it names the same directory as `cwd`, so that the program sees the path as the user
   // wrote it, with its symbolic links unresolved.
   const logical = (order?.command && variables['PWD']) ?? cwd;
@@ -92,6 +100,22 @@ export async function launchOf(task: CommandTemplate, env: Launch['env'], job: T
     ...start,
     env: { ...(isPlainTask ? withPythonLines(variables, stateDir) : variables), PWD: isSame ? logical : cwd, ...ofJob },
     stdin: order?.stdin ?? (task.stdin && dependencyInput(task.stdin, job)),
+  };
+}
+
+/**
+ * Drops the CUDA variables that a step has brought from its script if the task sets its own. The step's own cards
+ * replace them in any case.
+ */
+function withoutOverrides(
+  { chosenVariables = {} }: CommandTemplate,
+  order: JobOrder | undefined,
+): JobOrder | undefined {
+  if (order === undefined) return undefined;
+  const isOverridden = (name: string): boolean => CUDA_VARIABLES.includes(name) && Object.hasOwn(chosenVariables, name);
+  return {
+    ...order,
+    inherited: Object.fromEntries(Object.entries(order.inherited).filter(([name]) => !isOverridden(name))),
   };
 }
 

@@ -42,6 +42,7 @@ export function invocationOf(
     inputs: settings.inputs ?? [],
     outputs: settings.outputs,
     variables: Object.fromEntries(Object.entries(variables).filter(([, value]) => /\{(?:uses|after)\./.test(value))),
+    chosenVariables: variables,
     stdin: readStdinPlaceholder(settings.stdin ?? ''),
     sandbox,
     replace: settings.replace,

@@ -3,10 +3,12 @@
  * standard input or output is piped, ffmpeg uses a socket of `reelhost run` directly, so a slow reader slows it down as
  * a pipe would. ffmpeg writes its progress to a separate file descriptor.
  */
+
 import { once } from 'node:events';
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import type { LocalRunOrder } from '@reelhost/daemon/encodes/local-run';
+import { withCards } from '@reelhost/daemon/gpus/cuda-variables';
 import { EARLIER_LINES } from '@reelhost/daemon/output/reader';
 import type { OutputWriter } from '@reelhost/daemon/output/writer';
 import { hasProcessEnded } from '@reelhost/daemon/platform/processes';
@@ -177,8 +179,13 @@ export function runAsTyped(job: LocalJob): Promise<CommandEnd> {
  * Returns the environment variables that override the executor's. As in a shell, those of a wrapper script override the
  * user's.
  */
-function variablesOf({ order, services: { programs } }: LocalJob): Readonly<Record<string, string | undefined>> {
-  return { ...userVariables(order.variables, programs.ffmpeg), ...programs.wrappers?.ffmpeg?.variables };
+function variablesOf({
+  order,
+  context,
+  services: { programs },
+}: LocalJob): Readonly<Record<string, string | undefined>> {
+  const own = { ...userVariables(order.variables, programs.ffmpeg), ...withCards({}, context) };
+  return { ...own, ...programs.wrappers?.ffmpeg?.variables };
 }
 
 async function attend({ order, context, services, output }: LocalJob, launch: Launch): Promise<CommandEnd> {

@@ -2,10 +2,12 @@
  * Implements the ops `ffmpeg` and `ffprobe`, which validate an argv, rebuild it, and run it in the sandbox in the
  * session's folder. The validator checks the files as they are at the op, not as they were staged.
  */
+
 import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { listPins } from '@reelhost/daemon/cache/pins';
 import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
+import { withCards } from '@reelhost/daemon/gpus/cuda-variables';
 import type { ExecutorFault } from '@reelhost/daemon/host/executor-fault';
 import { pinFolderOf } from '@reelhost/daemon/host/state-dir';
 import { TaskError, Workspace } from '@reelhost/sdk';
@@ -79,7 +81,12 @@ export const ffmpeg: Op<MediaServices> = async (args, run) => {
   const additions = { progress: true, vaapiDevice: devices?.vaapiDevice, qsvDevice: devices?.qsvDevice };
   const taken = await takenOutput(checked.model, run.sessionDir);
   const outcome = await withRebuiltArgv(checked, additions, run.services, (rebuilt, reads) =>
-    execute('ffmpeg', rebuilt, timeoutSec, run, log, { devices, reads, pinFolder: checked.pinFolder }),
+    execute('ffmpeg', rebuilt, timeoutSec, run, log, {
+      devices,
+      reads,
+      pinFolder: checked.pinFolder,
+      variables: withCards({}, run.grant ?? {}),
+    }),
   ).catch(async (error: unknown) => {
     if (taken === undefined) await removeUnfinished(checked.model, run);
     throw error;
@@ -206,7 +213,7 @@ async function validate(tool: 'ffmpeg' | 'ffprobe', argv: string[], run: OpRun<M
 
 /** What a program may use besides its session. */
 export interface Shown extends Pick<SandboxCommand, 'files' | 'reads' | 'devices' | 'pinFolder'> {
-  /** Overrides of the environment, for local jobs only. `undefined` removes a variable. */
+  /** Overrides of the environment, which never come from a gateway. `undefined` removes a variable. */
   variables?: Readonly<Record<string, string | undefined>> | undefined;
 }
 

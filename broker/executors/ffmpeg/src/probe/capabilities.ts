@@ -6,11 +6,11 @@
  * are listed. None is tried unless the owner has enabled the GPU.
  */
 
+import { lacksUvmNode } from '@reelhost/session-ops/sandbox/nvidia-devices';
 import { SLOW_PROBE_TIMEOUT_MS } from '@reelhost/session-ops/sandbox/probe-limit';
 import { hardwareEncoders, parseDecoders, parseEncoders, parseFilters } from '../core/feature-lists.js';
 import { type GpuSettings, gpuKindOf, UPLOAD } from '../core/gpu.js';
 import { noSandbox, type Sandbox, type ShownDevices } from '../sandbox/sandbox.js';
-import { lacksUvmNode } from './gpu-advice.js';
 import { gpuDevices } from './gpu-devices.js';
 import type { ProbeMemory } from './probe-memory.js';
 import { type ProbeAnswer, probeAnswer } from './programs.js';

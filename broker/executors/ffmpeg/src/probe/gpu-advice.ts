@@ -1,17 +1,8 @@
 /** Suggests what the owner can do about a GPU whose device nodes are missing or inaccessible. */
 import { accessSync, constants, existsSync } from 'node:fs';
-import { basename } from 'node:path';
+import { lacksUvmNode, MISSING_UVM } from '@reelhost/session-ops/sandbox/nvidia-devices';
 import type { GpuKind } from '../core/gpu.js';
 import type { ShownDevices } from '../sandbox/sandbox.js';
-
-/**
- * Whether NVIDIA's driver lacks the node nvidia-uvm. On many desktops the first CUDA program after a boot creates it,
- * through a setuid helper.
- */
-export function lacksUvmNode({ nodes }: ShownDevices): boolean {
-  const names = nodes.map((node) => basename(node));
-  return names.includes('nvidiactl') && !names.includes('nvidia-uvm');
-}
 
 /** Returns advice about a missing or inaccessible device node, or undefined if the nodes are not the problem. */
 export function nodeAdvice(kind: GpuKind, devices: ShownDevices | undefined): string | undefined {
@@ -19,7 +10,7 @@ export function nodeAdvice(kind: GpuKind, devices: ShownDevices | undefined): st
     const lacksVgem = kind === 'vaapi' && existsSync('/dev/dxg') && !existsSync('/dev/dri');
     return lacksVgem ? 'VAAPI under WSL 2 needs a render node: run "sudo modprobe vgem"' : undefined;
   }
-  if (lacksUvmNode(devices)) return 'the device nvidia-uvm is missing: run "nvidia-modprobe -u -c 0"';
+  if (lacksUvmNode(devices)) return MISSING_UVM;
   const closed = devices.nodes.find((node) => !mayOpen(node));
   return closed && `this user may not open ${closed}: join its group, usually render or video, and log in again`;
 }

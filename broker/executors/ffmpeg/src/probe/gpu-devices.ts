@@ -2,15 +2,15 @@
  * Chooses the device nodes and files that a GPU encoder's driver needs, and nothing else. To use their own nodes, tests
  * pass a folder as `root`, in place of `/`.
  */
+
 import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
+import { NIX_DRIVERS, NVIDIA_READS, nvidiaNodes } from '@reelhost/session-ops/sandbox/nvidia-devices';
 import type { GpuKind } from '../core/gpu.js';
 import type { ShownDevices } from '../sandbox/sandbox.js';
 
 type RenderKind = Exclude<GpuKind, 'nvenc' | 'videotoolbox'>;
 
-/** Matches NVIDIA's device nodes. Under WSL 2 every GPU is `dxg`, and its driver is in /usr/lib/wsl. */
-const NVIDIA = /^(?:nvidia(?:\d+|ctl|-uvm|-uvm-tools|-modeset)|dxg)$/;
 const RENDER = /^renderD\d+$/;
 
 const INTEL = '0x8086';
@@ -20,22 +20,11 @@ const VENDORS: Readonly<Record<RenderKind, readonly string[]>> = { vaapi: [INTEL
 
 /** What the drivers read besides the system's libraries. */
 const READS: Readonly<Record<Exclude<GpuKind, 'videotoolbox'>, readonly string[]>> = {
-  nvenc: [
-    '/proc/driver/nvidia',
-    '/proc/devices',
-    '/proc/modules',
-    '/proc/sys/vm/mmap_min_addr',
-    '/sys/module/nvidia/initstate',
-    '/sys/module/nvidia_uvm/initstate',
-    '/sys/module/nvidia_modeset/initstate',
-    '/sys/devices/system/memory/block_size_bytes',
-  ],
+  nvenc: NVIDIA_READS,
   vaapi: ['/usr/share/libdrm', '/usr/share/drirc.d', '/etc/drirc'],
   qsv: ['/usr/share/libdrm', '/usr/share/mfx', '/opt/intel/mediasdk'],
   amf: ['/usr/share/libdrm', '/usr/share/vulkan', '/etc/vulkan', '/opt/amdgpu', '/opt/amdgpu-pro'],
 };
-/** The folder in which NixOS has links to the GPU drivers in the Nix store. */
-const NIX_DRIVERS = '/run/opengl-driver';
 /**
  * The environment variables that select WSL 2's GPU driver. Without them, an older libva does not find that driver, and
  * a newer Mesa uses its software renderer.
@@ -56,9 +45,8 @@ export function gpuDevices(kind: GpuKind, chosen?: string, root = ''): ShownDevi
 }
 
 function nvidiaDevices(root: string): ShownDevices | undefined {
-  const names = namesIn(join(root, '/dev')).filter((name) => NVIDIA.test(name));
-  if (!names.includes('nvidiactl') && !names.includes('dxg')) return undefined;
-  return { nodes: names.map((name) => join(root, '/dev', name)), reads: [], links: [], calls: ['unix-listener'] };
+  const nodes = nvidiaNodes(root);
+  return nodes && { nodes, reads: [], links: [], calls: ['unix-listener'] };
 }
 
 function renderDevices(kind: RenderKind, chosen: string | undefined, root: string): ShownDevices | undefined {

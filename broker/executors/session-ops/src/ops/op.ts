@@ -1,6 +1,7 @@
 /**
  * Defines what every op of a session receives: its session and the executor's services. It also builds common errors.
  */
+import type { Grant } from '@reelhost/daemon/gpus/cuda-variables';
 import { TaskError } from '@reelhost/sdk';
 import type { z } from 'zod';
 import type { SourceCache } from '../cache/source-cache.js';
@@ -84,6 +85,8 @@ export interface OpRun<S extends Services = Services> {
   /** The gateway's id of the job that this op belongs to. */
   jobId?: string | undefined;
   progress(report: { stage: string; percent?: number; detail?: string; held?: boolean }): void;
+  /** The GPUs that the op holds. */
+  grant?: Grant;
   /** Records the peak memory of the programs. Set only for a local job. */
   peak?: PeakMemory | undefined;
   /** Adds a line to the job's log on this host. */
