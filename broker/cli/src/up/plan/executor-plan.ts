@@ -30,6 +30,12 @@ import { fleetTaskSettingsOf, MAX_CONCURRENCY, taskSettingsOf, valuesOf } from '
 import { watchEncoderOf } from './watch-encoder.js';
 
 /**
+ * A small young generation saves the ffmpeg executor about 10 MiB, and costs it no CPU time. V8's `--optimize-for-size`
+ * and `--no-opt` would save more, but they slow large answers and small ops by far more than 5 %.
+ */
+const FFMPEG_NODE_FLAGS = ['--max-semi-space-size=1'];
+
+/**
  * The time between the end of the grace period and the kill. An SDK needs up to 4 s to end its jobs and report them.
  */
 const KILL_MARGIN_MS = 5_000;
@@ -278,7 +284,7 @@ function planExecutor(block: ExecutorConfig, name: string, host: Host): PartPlan
   return {
     ...part,
     file: process.execPath,
-    args: absoluteFlags(args, block.working_dir),
+    args: [...(block.name === 'ffmpeg' ? FFMPEG_NODE_FLAGS : []), ...absoluteFlags(args, block.working_dir)],
     env: absoluteVariables(env, block.working_dir),
     isOurs: true,
     knownTasks,

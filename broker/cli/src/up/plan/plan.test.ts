@@ -21,6 +21,15 @@ it('our own executors may reach the stores that the operator names, programs of 
   expect(storesFor(`${text}[[executor]]\nname = "mine"\ncommand = ["/opt/mine"]`, 'executor mine')).toEqual([]);
 });
 
+it("limits the young generation of the built-in ffmpeg executor, and passes no flag of Node to another's program", () => {
+  const argsOf = (more: string) =>
+    planParts(checkConfig(`[[executor]]\nname = "ffmpeg"\n${more}`, places), 'info', {}).find(
+      ({ name }) => name === 'executor ffmpeg',
+    )?.args;
+  expect(argsOf('')?.slice(0, 3)).toEqual(['--max-semi-space-size=1', expect.stringMatching(/\.js$/), 'executor']);
+  expect(argsOf('command = ["/opt/mine", "-v"]')).toEqual(['-v']);
+});
+
 it('with insecure_dev, stores on this computer are open as well, and only then', () => {
   const text = (dev: boolean): string =>
     `[bridge]\ngateway = "ws://127.0.0.1:1"\ninsecure_dev = ${dev}\ndevice_id = "d"\ndevice_key = "k"\n[[executor]]\nname = "ffmpeg"`;
