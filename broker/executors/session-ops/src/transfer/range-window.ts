@@ -6,7 +6,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { finished } from 'node:stream/promises';
-import { answerTo } from './exchange.js';
+import { answerTo, type TransferClock } from './exchange.js';
 import { freeMemory } from './free-memory.js';
 import type { Transport } from './transport.js';
 
@@ -15,6 +15,8 @@ const CONNECTIONS = 6;
 const MAX_RANGES = 12;
 const MIN_RANGE_BYTES = 64 << 10;
 const MAX_RANGE_BYTES = 1 << 20;
+/** How long the body of a range should take: long beside the wait for its response, but soon over on any line. */
+const RANGE_MS = 500;
 /** A range fails if nothing arrives for this long. A store may accept a connection and leave it waiting. */
 const SILENCE_MS = 5_000;
 
@@ -71,7 +73,7 @@ export class RangeWindow {
   /** The bytes that all connections have received. */
   receivedBytes = 0;
   isClosed = false;
-  readonly #rangeBytes: number;
+  #rangeBytes = MIN_RANGE_BYTES;
   readonly #ranges: Range[] = [];
   readonly #spare: Buffer[] = [];
   readonly #requests = new Set<AbortController>();
@@ -79,13 +81,14 @@ export class RangeWindow {
   #endsAt: number;
   #onChange: (() => void) | undefined;
 
-  /** A range holds half a second at `bytesPerSec`, the rate of one connection, so that it ends soon on any line. */
+  /** `bytesPerSec`, the rate of one connection, gives the size of the first ranges. */
   constructor(
     private readonly object: ObjectVersion,
+    private readonly clock: TransferClock,
     position: number,
     bytesPerSec: number,
   ) {
-    this.#rangeBytes = Math.min(MAX_RANGE_BYTES, Math.max(MIN_RANGE_BYTES, Math.round(bytesPerSec / 2)));
+    this.#growTo(Math.round((bytesPerSec * RANGE_MS) / 1_000));
     this.#next = position;
     this.#endsAt = object.totalBytes;
   }
@@ -127,16 +130,21 @@ export class RangeWindow {
     this.#onChange?.();
   }
 
+  #growTo(rangeBytes: number): void {
+    this.#rangeBytes = Math.min(MAX_RANGE_BYTES, Math.max(this.#rangeBytes, rangeBytes));
+  }
+
   async #fetchNext(): Promise<void> {
     const from = this.#next;
     const to = Math.min(from + this.#rangeBytes, this.#endsAt);
-    const range: Range = { from, to, at: from, memory: this.#spare.pop() ?? Buffer.allocUnsafeSlow(this.#rangeBytes) };
+    const range: Range = { from, to, at: from, memory: this.#spare.pop() ?? Buffer.allocUnsafeSlow(MAX_RANGE_BYTES) };
     const stop = new AbortController();
     this.#next = to;
     this.#ranges.push(range);
     this.#requests.add(stop);
     const response = await requestRange(this.object, from, to, stop);
     if (response !== undefined) {
+      const answeredAt = this.clock.now();
       const silence = setTimeout(() => stop.abort(), SILENCE_MS);
       response.on('data', (piece: Buffer) => {
         if (this.isClosed) return;
@@ -148,6 +156,8 @@ export class RangeWindow {
       });
       await finished(response).catch(() => undefined);
       clearTimeout(silence);
+      // The first size may stem from a short stall. Ranges of that size would spend all their time on round trips.
+      if (this.clock.now() - answeredAt < RANGE_MS / 2) this.#growTo((to - from) * 2);
     }
     this.#requests.delete(stop);
     if (range.at < to) this.close();

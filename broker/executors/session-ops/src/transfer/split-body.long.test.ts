@@ -92,6 +92,14 @@ it('a slow store sends most bytes as ranges, six at a time, and progress only ri
   expect(progress).toEqual(progress.toSorted((a, b) => a - b));
 });
 
+it('a fast store that stalls once is not asked for the whole rest in tiny ranges', async () => {
+  const { store, of, expectDelivery } = await slowStore(Buffer.alloc(48 * MIB, 'stall'), 1);
+  store.bytesPerSec = ({ kind }) => (kind === 'whole' ? MIB / 16 : Number.POSITIVE_INFINITY);
+  await expectDelivery();
+  // Each range costs a round trip, and ranges for the rate of the stall would number over 700.
+  expect(of('range').length).toBeLessThan(150);
+}, 60_000);
+
 it.each<[string, (store: RangedStore, get: RangedGet) => unknown]>([
   ['answers 429', (_, { response }) => response.writeHead(429).end()],
   ['resets it', (_, { response }) => response.destroy()],

@@ -165,7 +165,7 @@ class SplitBody extends Readable {
   async *#ranges(singleRate: number): AsyncGenerator<Buffer, undefined> {
     const { splitter } = this;
     const { clock } = splitter;
-    const window = new RangeWindow(this.object, this.#position, singleRate);
+    const window = new RangeWindow(this.object, clock, this.#position, singleRate);
     this.#window = window;
     let renewedAt = clock.now();
     let firstByteAt: number | undefined;
