@@ -207,12 +207,12 @@ it.each<[string, (store: RangedStore) => boolean]>([
 ])(
   'a URL that expires %s still delivers the object',
   async (_name, hasExpired) => {
-    const { store, expectDelivery } = await slowStore(Buffer.concat([FIRST, SECOND]), 25);
+    const { store, expectDelivery } = await slowStore(Buffer.concat([FIRST, SECOND, FIRST, SECOND]));
     let refusals = 0;
     store.intercept = ({ response }) => {
       if (!hasExpired(store)) return false;
       refusals += 1;
-      store.bytesPerSec = () => 8 * MIB;
+      store.bytesPerSec = () => 16 * MIB;
       response.writeHead(403).end(EXPIRED);
       return true;
     };
@@ -241,6 +241,16 @@ it('a split that has not helped gives way to one connection, which repeats no by
   const rangesEndAt = Math.max(...of('range').map(({ from, sentBytes }) => from + sentBytes));
   expect([last?.kind, last?.from]).toEqual(['rest', rangesEndAt]);
   expect(bytesOf('range')).toBeLessThan(object.length / 2);
+}, 60_000);
+
+it('a split on a very slow line gives way to one connection, even if it takes more of that line', async () => {
+  const { store, of, bytesOf, expectDelivery } = await slowStore();
+  // On the download's clock, six ranges get 150 KiB/s. The connection that follows them is fast, to keep the test short.
+  store.bytesPerSec = ({ kind, from }) =>
+    kind === 'rest' && from > (of('range')[0]?.from ?? from) ? 16 * MIB : MIB / 4;
+  await expectDelivery();
+  expect(bytesOf('range')).toBeGreaterThan(0);
+  expect(bytesOf('range')).toBeLessThan(FIRST.length / 2);
 }, 60_000);
 
 it('a split that has not helped loses nothing if the URL expires before its end', async () => {

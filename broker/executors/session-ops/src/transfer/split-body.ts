@@ -27,6 +27,11 @@ const FAST_BYTES_PER_SEC = 32 << 20;
 const TRIAL_MS = 2_000;
 /** A split has helped if it is this many times as fast as one connection. */
 const MIN_GAIN = 1.3;
+/**
+ * A slower split has not helped either. Each unread tail takes about 200 KB from the line, which is too much for a slow
+ * one, and on a full line a split gains only what the other downloads lose.
+ */
+const MIN_SPLIT_BYTES_PER_SEC = 256 << 10;
 /** How often the tail is replaced. It bounds the bytes that are received twice, and stores close a stalled response. */
 const RENEWAL_MS = 10_000;
 
@@ -57,7 +62,7 @@ export class Splitter {
   }
 
   hasHelped(singleRate: number): boolean {
-    return this.splitRate > singleRate * MIN_GAIN;
+    return this.splitRate > Math.max(singleRate * MIN_GAIN, MIN_SPLIT_BYTES_PER_SEC);
   }
 }
 
