@@ -116,6 +116,24 @@ describe('no unit is kept from', () => {
     expect([h.started(), h.finish(children[0])]).toEqual([[children[0]], [children[1]]]);
   });
 
+  it.each([false, true])('the jobs that two such scripts submit and then poll (restart: %s)', (restarts) => {
+    const h = new Host();
+    const [first, second, whole] = h.fill(1, 1, 2);
+    const submitIn = (script: string) => h.enqueue(h.client({ from_job: script }), 't', { uses: { gpu: 1 } });
+    // One script cannot block the large job, so both units stay kept.
+    const children = [submitIn(first)];
+    expect(h.started()).toEqual([]);
+    if (restarts) {
+      h.crash();
+      const resume = [first, second].map((job_id) => ({ ...h.runs.get(job_id).ids, job_id, state: 'running' }));
+      h.runs.get(first).connection = h.executor('t', { resume });
+    }
+    children.push(submitIn(second));
+    expect(h.started()).toEqual([children[0]]);
+    // The first script can then end, so the units are kept again.
+    expect([h.finish(children[0]), h.finish(first)]).toEqual([[], [whole, children[1]]]);
+  });
+
   it('a dependency of an awaited job', () => {
     const h = new Host();
     const [script, , , , dependency] = h.fill(1, 1, 2, 1, 1);

@@ -205,6 +205,8 @@ function finish(core: Core, job: Job, end: Extract<Transition, { to: 'completed'
   job.secrets = null;
   job.stepLedger = null;
   core.jobs.delete(job.id);
+  core.jobs.get(job.fromJob ?? '')?.submitted?.delete(job);
+  job.submitted = null;
   if (job.blockers > 0) unlink(core, job);
   if (job.args !== null) core.residentArgsBytes -= job.argsBytes;
   core.recent.add(job);

@@ -53,8 +53,13 @@ export function cleansUpAfter(core: Core, { definition }: Job): Set<string> {
   return ids;
 }
 
-/** Lets a job wait for those of its dependencies that are unfinished. Call it again when one of them is retried. */
+/**
+ * Lets a job wait for those of its dependencies that are unfinished, and records it with the script that has submitted
+ * it. Call it again when a dependency is retried.
+ */
 export function link(core: Core, job: Job): void {
+  const script = core.jobs.get(job.fromJob ?? '');
+  if (script !== undefined) script.submitted = (script.submitted ?? new Set<Job>()).add(job);
   for (const id of job.definition.after) {
     const parent = core.jobs.get(id);
     if (parent === undefined || parent.dependents?.has(job) === true) continue;

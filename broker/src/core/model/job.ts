@@ -277,6 +277,8 @@ export class Job {
   blockers = 0;
   /** The jobs that wait for this one. */
   dependents: Set<Job> | null = null;
+  /** The unfinished jobs that have this one as their `fromJob`. */
+  submitted: Set<Job> | null = null;
   /** Set while the job waits for a deadline. */
   timer: Timer | null = null;
   /** The cached string `args.op`, empty if there is none. Null until first needed. */

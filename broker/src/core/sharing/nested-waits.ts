@@ -106,6 +106,16 @@ export function dueJobsAwaitedByAnyone(core: Core): Job[] {
   return awaitedJobs(core, clients).filter(({ state }) => state === 'available');
 }
 
+/**
+ * The executions of the scripts that have submitted a job which is unfinished, and those that wait for such a script.
+ * A script may wait for that job unseen, as by polling for its file or its port.
+ */
+export function possibleWaiters(core: Core): Set<Execution> {
+  const hasSubmitted = ({ job }: Execution): boolean =>
+    ((job.step === null ? job : core.jobs.get(job.step.root))?.submitted?.size ?? 0) > 0;
+  return withEnclosingRuns(core, [...core.executions.values()].filter(hasSubmitted));
+}
+
 /** How many queued jobs would start during a pause or a stop, because a running job waits for them. */
 export function countNeededJobs(core: Core, withOwn: boolean): number {
   return neededJobs(core, withOwn).filter((job) => isQueued(job) && !cannotStart(core, job)).length;

@@ -16,6 +16,7 @@ import { type Choice, NO_SHARES, type Shares, sumShares, totalShares, without } 
 import type { Core } from '../state.js';
 import type { ShareRequest } from './card-choice.js';
 import { type Chooser, chooserOf } from './choosers.js';
+import { possibleWaiters } from './nested-waits.js';
 import { overtakes, type Waiter } from './turns.js';
 import { freeShares, type Holder, listedShares, wholeUnits } from './units.js';
 
@@ -100,9 +101,21 @@ export class SharePlan {
     for (const unit of taken.keys()) this.#claimed.add(unit);
     // An executor whose load finds no card is not placed, or its later jobs would seem to need none.
     if (needs.shared !== undefined && held.size > 0) this.#residents.set(needs.shared.executor, held);
-    if (keeps !== this.name) return;
+    if (keeps !== this.name || this.#waitsForScripts(needs, job)) return;
     this.#keeper = job;
     this.#kept = wholeUnits(this.core, this.name, this.possibleUnits(needs, job));
+  }
+
+  /**
+   * Whether the job fits only after the end of a script that may wait for a job of its own. Keeping units could then
+   * block that job for ever, so none are kept.
+   */
+  #waitsForScripts({ uses }: Wanted, job: Job | undefined): boolean {
+    const { core, name } = this;
+    const holders = [...possibleWaiters(core)].map(({ terms }) => terms);
+    if (holders.length === 0) return false;
+    const chooser = chooserOf(core, name, listedShares(core, name), { ignoresReadings: true });
+    return !chooser.choose(freeShares(core, name, holders), { uses, job }).fits;
   }
 
   /** The shares that work has no choice about, unless they are subtracted already. */
