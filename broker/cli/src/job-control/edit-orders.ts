@@ -2,26 +2,28 @@
  * Stores the commands of `reelhost edit`, and retries the jobs that have ended. It must never leave a job with a command
  * other than the one that ran, and never retry a job with its old command. The order of events is:
  *
- * 1. Stage each command. Every attempt that starts from now on runs it (see command-edit.ts).
+ * 1. Stage each command. The job's next attempt runs it (see command-edit.ts).
  * 2. Read the jobs again. Skip each that has started or ended since the editor opened.
  * 3. Commit the command of each job that waits or has never run.
  * 4. Retry the jobs that have ended. Commit the command of each that was requeued, and discard the others.
  */
 
+import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { commitEdit, discardEdit, stageEdit } from '@reelhost/daemon/commands/command-edit';
-import { readOrderedCommand } from '@reelhost/daemon/commands/command-order';
+import { readNextCommand, readOrderedCommand } from '@reelhost/daemon/commands/command-order';
+import { LifeLock, LockedError } from '@reelhost/daemon/fs/life-lock';
 import type { JobView } from '@reelhost/protocol/internal';
 import type { BrokerClient } from '@reelhost/sdk';
 import { requireStateDir } from '../client/connect/connection.js';
 import { entryOf, inBatches } from '../client/jobs/history.js';
+import { loadSqlite } from '../client/state-dir/lock-database.js';
 import { readSkippedSteps, skippedStepsText } from '../client/steps/step-replays.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { lastOutputRun } from '../logs/job-output.js';
 import { type JobViews, readViews } from './dependency-order.js';
 import type { Change, ListedCommand } from './edit-file.js';
 import { retryAll } from './retry.js';
-import { lockEdits, settleStaged } from './staged-edits.js';
 
 /** A job as it was when the editor opened. */
 export interface OpenedJob extends ListedCommand {
@@ -50,13 +52,10 @@ export function hasEnded({ completed_at: completedAt }: JobView): boolean {
 export async function applyEdits(client: BrokerClient, edits: readonly Edit[]): Promise<EditOutcome[]> {
   const stateDir = requireStateDir(client);
   const lock = await lockEdits(stateDir);
-  if (lock === undefined)
-    throw new CommandError(ExitCode.tryAgain, 'another "reelhost edit" is storing its changes; try again');
   // Ignore the first Ctrl-C, which would leave commands staged.
   const ignore = (): void => undefined;
   process.once('SIGINT', ignore);
   try {
-    await settleStaged(client);
     const { skipped, ended } = await changeWaiting(client, edits);
     const entries = ended.map((view) => entryOf([view]));
     const steps = new Map(
@@ -83,6 +82,16 @@ export async function applyEdits(client: BrokerClient, edits: readonly Edit[]): 
   }
 }
 
+/** Keeps two commands from staging at once, because one could then commit the command that the other must discard. */
+async function lockEdits(stateDir: string): Promise<LifeLock> {
+  try {
+    return LifeLock.take(join(stateDir, 'edit.lock'), await loadSqlite());
+  } catch (error) {
+    if (!(error instanceof LockedError)) throw error;
+    throw new CommandError(ExitCode.tryAgain, 'another "reelhost edit" is storing its changes; try again');
+  }
+}
+
 /** Steps 1 to 3. Only the jobs in `ended` can still have a staged command afterwards. */
 async function changeWaiting(
   client: BrokerClient,
@@ -94,7 +103,7 @@ async function changeWaiting(
   let views: JobViews;
   try {
     for (const { job, argv } of edits) {
-      const stored = readOrderedCommand(stateDir, job.id);
+      const stored = readNextCommand(stateDir, job.id, job.view.attempt);
       if (stored === null) skipped.set(job.id, 'it was removed meanwhile');
       else if (!isDeepStrictEqual(stored.argv, job.argv)) skipped.set(job.id, 'its command was edited meanwhile');
       else {

@@ -51,32 +51,38 @@ test('after edit is killed, each job runs the command that jobs shows', async ({
   }
 });
 
-test('a command that a killed edit has staged counts for a waiting job, and not for an ended one', async ({
+test('a job shows and runs the command that a killed edit has staged, unless it has started since it was opened', async ({
   owner,
 }) => {
   await owner.up('');
   const { stateDir } = owner.places;
   const noting = (word: string) => ['sh', '-c', `echo ${word} >> runs; test -e go`];
-  const stage = (id: string) =>
-    stageEdit(stateDir, id, { ...readOrderedCommand(stateDir, id), argv: noting('staged') });
-  const failed = await submit(owner, '--', ...noting('failed'));
-  const dependent = await submit(owner, '--after', failed, '--', ...noting('dependent'));
-  await owner.run('wait', dependent);
+  const stage = (id: string, word: string, attempt = 0) =>
+    stageEdit(stateDir, id, { ...readOrderedCommand(stateDir, id), argv: noting(word), edited: { attempt } });
+  const overtaken = await submit(owner, '--', ...noting('overtaken'));
+  const failed = await submit(owner, '--', ...noting('old'));
+  const dependent = await submit(owner, '--after', failed, '--', ...noting('old'));
+  await owner.run('wait', overtaken, dependent);
   await owner.ok('pause');
-  const waiting = await submit(owner, '--after', await submit(owner, '--', 'true'), '--', ...noting('waiting'));
-  for (const id of [failed, dependent, waiting]) stage(id);
-  expect((await owner.job(waiting)).args.argv).toEqual(noting('staged'));
-  expect(await listed(owner, '--find', 'staged')).toMatchObject([{ id: waiting }]);
-  await owner.ok('retry', failed);
-  expect(await listed(owner, '--find', 'staged')).toMatchObject([{ id: waiting }]);
+  const [waiting, later] = [await submit(owner, '--', ...noting('old')), await submit(owner, '--', ...noting('old'))];
+  stage(overtaken, 'stale');
+  stage(failed, 'failed', 1);
+  for (const [word, id] of Object.entries({ dependent, waiting, later })) stage(id, word);
+  const shown = (await listed(owner, '--all')).map(({ what }) => /echo (.*) >>/.exec(what)?.[1]);
 
-  const later = await submit(owner, '--', ...noting('later'));
-  stage(later);
-  expect((await edit(owner, 's/staged/twice/', later)).out).toContain('is changed');
+  owner.remove('runs');
   owner.write('go');
+  const details = await owner.job(failed);
+  const again = await owner.ok('rerun', failed);
+  await owner.ask((client) => Promise.all([client.retry(failed), client.retry(overtaken)]));
+  expect((await edit(owner, 's/later/twice/', later)).out).toContain('is changed');
   await owner.ok('resume');
-  await owner.ok('wait', dependent, waiting, later);
-  expect(owner.runs().sort()).toEqual(['dependent', 'failed', 'failed', 'staged', 'twice']);
+  await owner.ok('wait', overtaken, dependent, waiting, later, again);
+  expect({ shown: shown.sort(), runs: owner.runs().sort() }).toEqual({
+    shown: ['dependent', 'failed', 'later', 'overtaken', 'waiting'],
+    runs: ['dependent', 'failed', 'failed', 'overtaken', 'twice', 'waiting'],
+  });
+  expect(details).toMatchObject({ args: { argv: noting('failed') }, editedAfterAttempt: 1 });
 });
 
 test('lists and outcomes mark the name of an edited job, and of its rerun', async ({ owner }) => {

@@ -94,7 +94,7 @@ async function openJobs(
   for (const job of inDependencyOrder(found.toReversed(), views)) {
     const view = views.get(job.id);
     const now = view && entryOf([view]);
-    const command = queuedCommand(requireStateDir(client), job.task, job.id, now?.state === 'waiting');
+    const command = queuedCommand(requireStateDir(client), job.task, job.id, view?.attempt);
     const why = now && command ? stateRefusal(now, states) : 'it is not a job of "submit -- COMMAND"';
     if (view && command && why === undefined) jobs.push({ id: job.id, argv: command.argv, view });
     else refused.push(`${shortId(job)} cannot be edited: ${stepRefusal(job, 'edit') ?? why}`);

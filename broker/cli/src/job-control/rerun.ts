@@ -9,7 +9,7 @@ import {
   isCommandTask,
   type OrderedCommand,
   orderFile,
-  readOrderedCommand,
+  readNextCommand,
   readOrderedEnvironment,
 } from '@reelhost/daemon/commands/command-order';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run-task';
@@ -157,7 +157,7 @@ async function planRerun(
     const facts = isCommand || encode ? undefined : await lookUpTask(client, job.task);
     const { after, isComplete, notes: ofDependencies } = await dependenciesOf(client, job, view, together);
     const { terms, order, notes } = isCommand
-      ? repeatCommand(stateDir, job.id, flags)
+      ? repeatCommand(stateDir, job.id, view.attempt, flags)
       : encode
         ? ENCODE
         : await repeatTask(client, view, hasChanges);
@@ -196,9 +196,9 @@ function requireFinished(job: JobEntry): void {
   if (job.endedAt === null) throw usage('it has not finished');
 }
 
-function repeatCommand(stateDir: string, id: string, flags: RerunFlags): Repetition {
+function repeatCommand(stateDir: string, id: string, attempt: number, flags: RerunFlags): Repetition {
   openOrders(stateDir);
-  const command = readOrderedCommand(stateDir, id);
+  const command = readNextCommand(stateDir, id, attempt);
   if (command === null) throw usage('its command line is no longer kept');
   if (!existsSync(command.cwd)) throw usage(`its folder ${command.cwd} is gone`);
   // The new job has had no attempt, but it takes over a name that may describe the earlier command.

@@ -33,7 +33,6 @@ import { endOf } from '../wait/job-end.js';
 import { OutcomeSpool } from '../wait/outcome-spool.js';
 import { inDependencyOrder, readViews } from './dependency-order.js';
 import { renewValues } from './retry-orders.js';
-import { settleAbandoned } from './staged-edits.js';
 
 const RETRIABLE: readonly JobState[] = ['failed', 'cancelled'];
 /** At most this many refusals are printed when a filter selects the jobs. */
@@ -62,7 +61,6 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
     return ExitCode.done;
   }
   return withTaskHost({ ...options, isBatch: jobs.length > 1 }, async (client, releaseHost) => {
-    await settleAbandoned(client);
     await renewValues(client, jobs);
     // Read the finished steps before the retry, because a running job soon adds new ones.
     const skipped = new Map(await inBatches(jobs, async ({ id }) => [id, await readSkippedSteps(client, id)] as const));

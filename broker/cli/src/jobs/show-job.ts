@@ -86,7 +86,7 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
     };
   });
   const { job, ofOps, host, cause, steps, place, warnings, death, formatId } = found;
-  const details = isSingleJob(job) && ofOps[0] ? withCommand(ofOps[0], host.stateDir, job) : undefined;
+  const details = isSingleJob(job) && ofOps[0] ? withCommand(ofOps[0], host.stateDir, job.id) : undefined;
   const { lines, interruptions } = details
     ? await readJobRecord(host.stateDir, job.id)
     : { lines: [], interruptions: 0 };
@@ -151,7 +151,8 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
   const traceback = textOf(details?.error?.['traceback'])?.trim();
   section(death === null ? 'traceback' : 'last lines of its executor', death ?? traceback);
   const stdout = output?.stdout ?? textOf(fieldsOf(result ?? details?.error?.['details'])['stdout']);
-  const age = output && isOutputBeforeEdit(host.stateDir, job) ? ', from before the command was edited' : '';
+  const age =
+    output && isOutputBeforeEdit(host.stateDir, job, details?.attempt) ? ', from before the command was edited' : '';
   if (isWhole || job.state !== 'done') section(`standard output${age}`, stdout);
   // Show the stored standard error only if the job has logged no lines of its own. The broker's log lines about
   // replayed steps do not count as the job's own.
@@ -188,8 +189,8 @@ export async function showJob(id: string, options: ShowOptions): Promise<number>
 }
 
 /** Adds the arguments of `run` or of a queued command, which are in the owner's files and not in the journal. */
-function withCommand(details: JobDetails, stateDir: string, { id, state }: JobEntry): JobDetails {
-  const queued = queuedCommand(stateDir, details.task, id, state === 'waiting');
+function withCommand(details: JobDetails, stateDir: string, id: string): JobDetails {
+  const queued = queuedCommand(stateDir, details.task, id, details.attempt);
   if (queued !== null) {
     const { argv, cwd, outputs, edited } = queued;
     const editedAfterAttempt = edited?.attempt || undefined;
@@ -202,8 +203,8 @@ function withCommand(details: JobDetails, stateDir: string, { id, state }: JobEn
   return { ...details, args, cwd };
 }
 
-function isOutputBeforeEdit(stateDir: string, { task, id }: JobEntry): boolean {
-  const run = queuedCommand(stateDir, task, id)?.edited?.run;
+function isOutputBeforeEdit(stateDir: string, { task, id }: JobEntry, attempt: number | undefined): boolean {
+  const run = queuedCommand(stateDir, task, id, attempt)?.edited?.run;
   return run !== undefined && run === lastOutputRun(stateDir, id);
 }
 

@@ -3,10 +3,10 @@
  * It stages the new command in the file `edit`, and a rename then commits it. The executor tries the same rename before
  * it reads the command. So whichever of the two is faster, `command` holds what the attempt runs.
  *
- * A staged command that a killed `reelhost edit` has left is committed by the job's next attempt. So `jobs` shows it
- * for a waiting job, and `retry` first discards that of an ended one.
+ * A killed `reelhost edit` leaves staged commands. Each counts only until its job starts another attempt, so `jobs` and
+ * the executor agree on it, whoever retries the job (see `readStagedCommand`).
  */
-import { readdirSync, renameSync, rmSync } from 'node:fs';
+import { renameSync, rmSync } from 'node:fs';
 import { writeWhole } from '../fs/whole-file.js';
 import { flushFolderSync } from '../platform/flush.js';
 import { type OrderedCommand, orderFile, ordersFolder } from './command-order.js';
@@ -29,16 +29,6 @@ export function commitEdit(stateDir: string, jobId: string): void {
     throw error;
   }
   flushFolderSync(ordersFolder(stateDir));
-}
-
-/** Lists the jobs that have a staged command. There are none for a user who may not read the orders. */
-export function stagedJobIds(stateDir: string): string[] {
-  try {
-    return readdirSync(ordersFolder(stateDir)).flatMap((name) => /^([0-9a-f]{32})\.edit$/.exec(name)?.[1] ?? []);
-  } catch (error) {
-    if (['ENOENT', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) return [];
-    throw error;
-  }
 }
 
 /** Removes the staged command, unless it has been committed. */

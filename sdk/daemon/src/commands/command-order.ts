@@ -109,11 +109,19 @@ export function readOrderedCommand(stateDir: string, jobId: string): OrderedComm
   return readOrder<OrderedCommand>(stateDir, jobId, 'command', 'reelhost.command/1');
 }
 
-/** Reads the command of the job's next attempt, which is the staged one if there is any. */
-export function readNextCommand(stateDir: string, jobId: string): OrderedCommand | null {
-  const isStaged = existsSync(orderFile(stateDir, jobId, 'edit'));
-  const staged = isStaged ? readOrder<OrderedCommand>(stateDir, jobId, 'edit', 'reelhost.command/1') : null;
-  return staged ?? readOrderedCommand(stateDir, jobId);
+/**
+ * Reads the staged command of a job that has had `attempts` attempts. Returns null if there is none, or if the job has
+ * started since `reelhost edit` opened it.
+ */
+export function readStagedCommand(stateDir: string, jobId: string, attempts: number): OrderedCommand | null {
+  if (!existsSync(orderFile(stateDir, jobId, 'edit'))) return null;
+  const staged = readOrder<OrderedCommand>(stateDir, jobId, 'edit', 'reelhost.command/1');
+  return staged?.edited?.attempt === attempts ? staged : null;
+}
+
+/** Reads the command that the job's next attempt would run. It is the one that `reelhost jobs` shows. */
+export function readNextCommand(stateDir: string, jobId: string, attempts: number): OrderedCommand | null {
+  return readStagedCommand(stateDir, jobId, attempts) ?? readOrderedCommand(stateDir, jobId);
 }
 
 /** Reads an order's file `env`. Returns null if there is none, or if this user may not read it. */

@@ -12,12 +12,12 @@ import { commandLine, type JobView } from '@reelhost/protocol/internal';
 import type { Broker } from '../connect/connection.js';
 
 /**
- * Returns the job's command, or null if the job is not a queued command. For a waiting job that is the command which it
- * will run, and for any other the one that ran.
+ * Returns the job's command, or null if the job is not a queued command.
+ * @param attempt the number of its latest attempt. Without it, a command that `edit` has only staged is left out.
  */
-export function queuedCommand(stateDir: string, task: string, jobId: string, isWaiting = false): OrderedCommand | null {
+export function queuedCommand(stateDir: string, task: string, jobId: string, attempt?: number): OrderedCommand | null {
   if (!isCommandTask(task)) return null;
-  return isWaiting ? readNextCommand(stateDir, jobId) : readOrderedCommand(stateDir, jobId);
+  return attempt === undefined ? readOrderedCommand(stateDir, jobId) : readNextCommand(stateDir, jobId, attempt);
 }
 
 /** Marks the name of a job whose command was edited, because the name may describe the earlier command. */
@@ -29,10 +29,9 @@ export function editedName(name: string): string {
 export function withCommandTitles(client: Broker, jobs: readonly JobView[]): JobView[] {
   const stateDir = stateDirOf(client.terms);
   return jobs.map((job) => {
-    const { id, task, name } = job;
+    const { id, task, name, attempt } = job;
     if (!isCommandTask(task)) return job;
-    const isWaiting = job.completed_at === null && job.state !== 'executing';
-    const command = stateDir === undefined ? null : queuedCommand(stateDir, task, id, isWaiting);
+    const command = stateDir === undefined ? null : queuedCommand(stateDir, task, id, attempt);
     if (command === null) return { ...job, title: task };
     const isMarked = name !== undefined && command.edited !== undefined;
     return { ...job, title: commandLine(command.argv), ...(isMarked && { name: editedName(name) }) };

@@ -11,6 +11,7 @@ import {
   orderFile,
   readOrderedCommand,
   readOrderedEnvironment,
+  readStagedCommand,
 } from '@reelhost/daemon/commands/command-order';
 import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { type TaskContext, TaskError } from '@reelhost/sdk';
@@ -26,11 +27,12 @@ export interface JobOrder extends OrderedEnvironment {
  * Returns the job's order, or undefined if it needs none. Call it once per attempt, because it commits a staged edit.
  * @throws TaskError `no_order` if a needed order is missing
  */
-export function orderOf({ task, jobId, terms }: TaskContext): JobOrder | undefined {
+export function orderOf({ task, jobId, terms, attempt }: TaskContext): JobOrder | undefined {
   if (!isCommandTask(task) && !hasCommandOrder(jobId)) return undefined;
   const stateDir = stateDirOf(terms);
   const environment = stateDir ? readOrderedEnvironment(stateDir, jobId) : null;
-  if (stateDir && environment !== null && isCommandTask(task)) commitEdit(stateDir, jobId);
+  if (stateDir && environment !== null && isCommandTask(task) && readStagedCommand(stateDir, jobId, attempt - 1))
+    commitEdit(stateDir, jobId);
   const command = stateDir && isCommandTask(task) ? readOrderedCommand(stateDir, jobId) : undefined;
   if (!stateDir || environment === null || command === null) {
     const message = 'the host has no stored command for this job; only its owner can queue one, with: reelhost submit';
