@@ -17,6 +17,8 @@ describe.runIf(requires('python')).concurrent('a running host', () => {
       owner.ok('submit', '--uses', `gpu=${shares}`, '--', 'sh', '-c', WORK, 'sh', name);
     await owner.up(gpus('0', '0', '1', '1'));
     await submit('a');
+    await ran('a 0');
+    expect((await owner.run('status')).out).toContain('gpu, 1 of 4 in use; free: 0, 1 ×2\n');
     await submit('b');
     const whole = await submit('c', 2);
     const later = await submit('d');

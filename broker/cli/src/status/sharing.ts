@@ -3,7 +3,7 @@
 import { isCommandTask } from '@reelhost/daemon/commands/command-order';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run-task';
 import type { DemandView, ResourcesView } from '@reelhost/protocol';
-import { GPU, type GpusView } from '@reelhost/protocol/internal';
+import { GPU, type GpusView, sharesByUnit } from '@reelhost/protocol/internal';
 import { inspect } from '../client/connect/connection.js';
 import { freshGpus } from '../client/connect/gpus.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';
@@ -114,9 +114,9 @@ function freeText({ units = [], holders }: Sharing['resources'][number]): string
   // List no free units if a holder has units without names. Such a holder started before the resource's units were
   // given names, so it may be using any of them.
   if (holders.some((holder) => holder.count > (holder.units?.length ?? 0))) return '';
-  const free = [...units];
-  for (const unit of holders.flatMap((holder) => holder.units ?? []))
-    if (free.includes(unit)) free.splice(free.indexOf(unit), 1);
+  const shares = sharesByUnit(units);
+  for (const unit of holders.flatMap((holder) => holder.units ?? [])) shares.set(unit, (shares.get(unit) ?? 0) - 1);
+  const free = [...shares].flatMap(([unit, count]) => (count < 1 ? [] : count > 1 ? `${unit} ×${count}` : unit));
   return free.length === 0 ? '' : `; free: ${free.join(', ')}`;
 }
 
