@@ -129,9 +129,10 @@ function isLive(state: string | undefined): boolean {
 /** Lists unfinished jobs from memory, to avoid searching a long history. The newest come first, as in the journal. */
 function liveJobs(core: Core, peer: Peer, request: Inspect): JobPage {
   const before = request.cursor === undefined ? Number.POSITIVE_INFINITY : Number(request.cursor);
-  const { state, tasks, top_level: isTopLevel } = request;
+  const { state, tasks, queue, top_level: isTopLevel } = request;
   const isWanted = (job: Job): boolean =>
     tasks?.includes(job.definition.task) !== false &&
+    (queue === undefined || queue === job.definition.queue) &&
     (isTopLevel !== true || wholeOfQueue(job.definition.queue) === undefined) &&
     mayAccess(core, peer, job);
   if (state === WAITING) return { jobs: nextJobs(core, request.limit, isWanted), nextCursor: null };

@@ -50,7 +50,7 @@ export interface Archive {
 }
 
 /** The filters and the position of a page. The cursor is opaque. */
-export type PageRequest = Pick<Inspect, 'state' | 'limit' | 'cursor' | 'id' | 'tasks' | 'top_level'>;
+export type PageRequest = Pick<Inspect, 'state' | 'limit' | 'cursor' | 'id' | 'tasks' | 'queue' | 'top_level'>;
 
 /** The fields needed to find the arguments of a job in the journal. */
 export type StoredPayload = Pick<Readonly<Job>, 'id' | 'seq' | 'args' | 'completedAt'>;

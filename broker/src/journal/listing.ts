@@ -18,10 +18,12 @@ export function listJobs(database: Database, request: PageRequest): JobPage {
   const which = `jobs.seq IN (
     SELECT seq FROM jobs WHERE session_id = ? UNION ALL SELECT seq FROM jobs WHERE id BETWEEN ? AND ?)`;
   const text = `${LIST_JOBS} WHERE ${id === undefined ? 'true' : which} AND jobs.seq < ?
-    AND ifnull(outcomes.state, 0) < ${TOMBSTONE}${ofTasks('task', tasks)}${ofLevel('queue', request)}
+    AND ifnull(outcomes.state, 0) < ${TOMBSTONE}${ofTasks('task', tasks)}${ofQueue('queue', request)}
     ORDER BY jobs.seq DESC LIMIT ?`;
   const ids = id === undefined ? [] : [id, id, `${id}g`];
-  const rows = database.prepare(text).all(...ids, Number(cursor ?? Number.MAX_SAFE_INTEGER), ...(tasks ?? []), limit);
+  const rows = database
+    .prepare(text)
+    .all(...ids, Number(cursor ?? Number.MAX_SAFE_INTEGER), ...filterValues(request), limit);
   return pageOf(rows as JobRow[], limit);
 }
 
@@ -39,8 +41,14 @@ export function listSteps(database: Database, { id, limit, cursor }: PageRequest
 export const FAILED_STEPS = `${LIST_JOBS} WHERE jobs.id IN (SELECT job FROM steps WHERE root = ?)
   AND +outcomes.failure IS NOT NULL AND +outcomes.completed_at >= ? ORDER BY +outcomes.completed_at DESC, +jobs.seq LIMIT 64`;
 
-function ofLevel(queue: string, request: PageRequest): string {
-  return request.top_level === true ? ` AND ${queue} NOT GLOB '${partsQueue('*')}'` : '';
+function ofQueue(column: string, { queue, top_level: isTopLevel }: PageRequest): string {
+  const level = isTopLevel === true ? ` AND ${column} NOT GLOB '${partsQueue('*')}'` : '';
+  return queue === undefined ? level : `${level} AND ${column} = ?`;
+}
+
+/** The parameters of {@link ofTasks}, and then that of {@link ofQueue}. */
+function filterValues({ tasks = [], queue }: PageRequest): readonly string[] {
+  return queue === undefined ? tasks : [...tasks, queue];
 }
 
 /**
@@ -61,7 +69,7 @@ function endedJobs(database: Database, state: string, request: PageRequest): Job
   const end = database.prepare('SELECT completed_at FROM outcomes WHERE seq = ?').pluck().get(from);
   const which = state === 'failed' ? 'failure IS NOT NULL' : `state = ${STATE_NUMBER[state] ?? -1}`;
   const ofJob = (column: string): string => `(SELECT ${column} FROM jobs WHERE jobs.seq = outcomes.seq)`;
-  const selected = ofTasks(ofJob('task'), tasks) + ofLevel(ofJob('queue'), request);
+  const selected = ofTasks(ofJob('task'), tasks) + ofQueue(ofJob('queue'), request);
   const seqs = database
     .prepare(
       `SELECT seq FROM outcomes WHERE completed_at <= ? AND ${which} AND (completed_at < ? OR seq < ?)${selected}
@@ -70,7 +78,7 @@ function endedJobs(database: Database, state: string, request: PageRequest): Job
     .pluck();
   const before = (end as number | undefined) ?? Number.MAX_SAFE_INTEGER;
   const find = database.prepare(`${LIST_JOBS} WHERE jobs.seq = ?`);
-  const found = seqs.all(before, before, from, ...(tasks ?? []), limit) as number[];
+  const found = seqs.all(before, before, from, ...filterValues(request), limit) as number[];
   return found.map((seq) => find.get(seq) as JobRow);
 }
 

@@ -234,6 +234,7 @@ function readInspect(envelope: Envelope): RequestResult {
     ['id', MAX_ID_BYTES],
     ['cursor', MAX_CURSOR_BYTES],
     ['state', MAX_ID_BYTES],
+    ['queue', MAX_KEY_BYTES],
   ] as const) {
     const text = envelope.value(name) ?? null;
     if (text === null) continue;

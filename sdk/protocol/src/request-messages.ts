@@ -275,6 +275,8 @@ export interface Inspect extends Base<'inspect'> {
   readonly state?: string;
   /** Only jobs of these tasks. */
   readonly tasks?: readonly string[];
+  /** Only jobs of this queue. */
+  readonly queue?: string;
   /** The jobs to check for steps, if `what` is `with_steps`. */
   readonly job_ids?: readonly string[];
   /** Leaves out the jobs that belong to another job, such as steps and the parts of a chunked encode. */

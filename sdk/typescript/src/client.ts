@@ -107,6 +107,8 @@ export interface InspectQuery {
   readonly state?: string | undefined;
   /** Only jobs of these tasks. */
   readonly tasks?: readonly string[] | undefined;
+  /** Only jobs of this queue. A broker before 0.17.0 ignores it. */
+  readonly queue?: string | undefined;
   /** Leaves out steps and other parts of jobs. */
   readonly topLevel?: boolean | undefined;
   /** For `inspect('with_steps')`, which returns those of these jobs that have recorded steps. */
@@ -439,8 +441,8 @@ export class BrokerClient implements ConnectionOwner {
     what: Inspectable,
     query: InspectQuery = {},
   ): Promise<{ readonly data: JsonValue; readonly nextCursor: string | null }> {
-    const { id, limit, cursor, state, tasks, topLevel, jobIds } = query;
-    const fields = { what, id, limit, cursor, state, tasks, top_level: topLevel, job_ids: jobIds };
+    const { id, limit, cursor, state, tasks, queue, topLevel, jobIds } = query;
+    const fields = { what, id, limit, cursor, state, tasks, queue, top_level: topLevel, job_ids: jobIds };
     const reply = await this.#extended('inspect', fields);
     const next = reply.value('next_cursor');
     return { data: reply.value('data') ?? null, nextCursor: typeof next === 'string' ? next : null };

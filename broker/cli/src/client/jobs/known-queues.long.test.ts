@@ -27,6 +27,14 @@ test('a filter refuses a queue that nothing names, and takes any other', async (
   await owner.ok('wait', id);
   owner.write('lines', [...Array(40).keys()].join('\n'));
   await owner.ok('submit', '--no-outputs', '--delay', '100h', '--queue', 'newer', '--batch', 'lines', '--', 'echo');
+  // The broker selects by queue, so that a refusal does not read the whole history.
+  const counts = await owner.ask(async (client) => {
+    const queries = [undefined, 'completed', 'scheduled'].flatMap((state) =>
+      ['cnn', 'newer', 'cnm'].map((queue) => client.inspect('jobs', { state, queue })),
+    );
+    return (await Promise.all(queries)).map(({ data }) => data.length);
+  });
+  expect(counts).toEqual([1, 40, 0, 1, 0, 0, 0, 40, 0]);
   await owner.ok('pause', '--queue', 'paused');
   await owner.ok('schedules', 'add', '--cron', '0 0 29 2 *', '--queue', 'yearly', '--', 'true');
   const known = ['cnn', 'default', 'limited', 'paused', 'yearly'].flatMap((queue) => ['--queue', queue]);

@@ -14,8 +14,8 @@ import { usage } from '../../exit-codes.js';
 import { type Broker, inspect, inspectPages } from '../connect/connection.js';
 import { newestUntitledJobs } from './history.js';
 
-/** The size of the first page of jobs. The newest jobs usually have the queue. */
-const FIRST_PAGE = 16;
+/** How many of the newest jobs are searched for a queue to suggest. */
+const JOBS_FOR_ADVICE = 500;
 
 /** @throws CommandError usage if one of a filter's queues is unknown */
 export async function requireQueues(client: Broker, host: HostPaths, queues: readonly string[] = []): Promise<void> {
@@ -49,8 +49,7 @@ function queuesIn(read: () => unknown): string[] {
 }
 
 /**
- * Describes the first of `queues` that is unknown. The broker has no index of queues, so this reads jobs until it has
- * seen each one.
+ * Describes the first of `queues` that is unknown.
  * @param client undefined if there is no journal yet
  */
 export async function unknownQueueProblem(
@@ -58,25 +57,32 @@ export async function unknownQueueProblem(
   queues: readonly string[],
   declared: readonly string[],
 ): Promise<string | undefined> {
-  const known = new Set(declared);
-  const firstUnknown = (): string | undefined => queues.find((queue) => !known.has(queue));
-  if (client !== undefined && firstUnknown() !== undefined)
-    for await (const page of journalQueues(client)) {
-      for (const queue of page) known.add(queue);
-      if (firstUnknown() === undefined) break;
-    }
-  const name = firstUnknown();
-  if (name === undefined) return undefined;
-  const meant = nearest(name, [...known]) ?? nearest(name.toLowerCase(), [...known]);
-  const advice = meant === undefined ? '' : `; did you mean ${meant}?`;
-  return `no job has the queue "${name}", and [queues] does not name it${advice}`;
+  for (const name of queues) {
+    if (declared.includes(name) || (client && (await hasJobs(client, name)))) continue;
+    const known = [...new Set([...declared, ...(client ? await recentQueues(client) : [])])];
+    if (known.includes(name)) continue;
+    const meant = nearest(name, known) ?? nearest(name.toLowerCase(), known);
+    const advice = meant === undefined ? '' : `; did you mean ${meant}?`;
+    return `no job has the queue "${name}", and [queues] does not name it${advice}`;
+  }
+  return undefined;
 }
 
-async function* journalQueues(client: Broker): AsyncGenerator<readonly string[]> {
+/** A broker of 0.16.0 ignores the filter `queue`, and then lists all its jobs. */
+async function hasJobs(client: Broker, queue: string): Promise<boolean> {
+  for await (const page of newestUntitledJobs(client, () => 1, { queue }))
+    if (page.some((job) => job.queue === queue)) return true;
+  return false;
+}
+
+/** The queues of the schedules and of the newest jobs. */
+async function recentQueues(client: Broker): Promise<string[]> {
+  const { data: jobs } = await inspect(client, 'jobs', { limit: JOBS_FOR_ADVICE, topLevel: true });
+  const queues = jobs.map(({ queue }) => queue);
   for await (const page of inspectPages(client, 'schedules'))
-    yield page
-      .filter((schedule) => schedule.cancelled_at === null)
-      .flatMap(({ options }) => textOf(fieldsOf(options)['queue']) ?? []);
-  for await (const page of newestUntitledJobs(client, () => FIRST_PAGE, { topLevel: true }))
-    yield page.map(({ queue }) => queue);
+    for (const { cancelled_at: cancelledAt, options } of page) {
+      const queue = textOf(fieldsOf(options)['queue']);
+      if (cancelledAt === null && queue !== null) queues.push(queue);
+    }
+  return queues;
 }
