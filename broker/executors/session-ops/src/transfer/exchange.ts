@@ -4,6 +4,7 @@ import { TransferRetries } from '@reelhost/daemon/net/transfer-retries';
 import { explainStoreAnswer } from '@reelhost/media';
 import { isStoreAway, MAX_RETRY_AFTER_MS, parseRetryAfter } from '@reelhost/media/internal';
 import { judgeAnswer } from '../core/retry-policy.js';
+import { endSplits } from './running-splits.js';
 import { asTransferError, redactUrl, TransferError } from './transfer-error.js';
 
 /**
@@ -17,6 +18,8 @@ const MIN_SPACE_WAIT_MS = 1_000;
 const MAX_SPACE_WAIT_MS = 15 * 60_000;
 /** The maximum number of informational responses, such as 100 and 103, before the final one. */
 const MAX_INTERIM_ANSWERS = 10;
+/** The statuses with which stores and their proxies refuse a connection beyond their limit. */
+const MAY_MEAN_TOO_MANY: ReadonlySet<number> = new Set([403, 429, 503]);
 
 /** The clock and the random source, which tests replace so that they do not wait. */
 export interface TransferClock {
@@ -127,13 +130,18 @@ export function answerTo(sent: ClientRequest, signal: AbortSignal): Promise<Inco
   });
 }
 
-/** Builds the error for an unsuccessful response. At most 8 KiB of its body are read, for at most 1 s. */
+/**
+ * Builds the error for an unsuccessful response. At most 8 KiB of its body are read, for at most 1 s. If split
+ * downloads may have caused the refusal, they give way, and the error asks for another try.
+ */
 export async function refusal(url: URL, response: IncomingMessage, clock: TransferClock): Promise<TransferError> {
   const status = response.statusCode ?? 0;
   const body = await remark(response);
   const meaning = judgeAnswer(status, body);
   const where = `${redactUrl(url)}${explainStoreAnswer(status, body, url.search)}`;
   const retryAfterMs = requestedPause(response, clock);
+  const hasExpired = meaning.kind === 'refused' && meaning.detail === 'url_expired';
+  const hadRivals = MAY_MEAN_TOO_MANY.has(status) && !hasExpired && endSplits(url);
   // A 507 with Retry-After means that the store expects to have space soon. Retry here and not on another host, which
   // would find the store just as full.
   if (status === 507 && retryAfterMs !== undefined && retryAfterMs >= MIN_SPACE_WAIT_MS) {
@@ -156,6 +164,7 @@ export async function refusal(url: URL, response: IncomingMessage, clock: Transf
       });
     case 'refused':
       return new TransferError('failed', `${meaning.reason}: ${where}`, {
+        again: hadRivals,
         retryable: meaning.retryable,
         ...(meaning.detail === undefined ? {} : { detail: meaning.detail }),
       });

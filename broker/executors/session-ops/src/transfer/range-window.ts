@@ -8,6 +8,7 @@ import type { IncomingMessage } from 'node:http';
 import { finished } from 'node:stream/promises';
 import { answerTo, type TransferClock } from './exchange.js';
 import { freeMemory } from './free-memory.js';
+import { noteSplit } from './running-splits.js';
 import type { Transport } from './transport.js';
 
 const CONNECTIONS = 6;
@@ -73,6 +74,9 @@ export class RangeWindow {
   /** The bytes that all connections have received. */
   receivedBytes = 0;
   isClosed = false;
+  /** Whether it was closed to leave the store's connections to another transfer. */
+  hasGivenWay = false;
+  readonly #noteEnd: () => void;
   #rangeBytes = MIN_RANGE_BYTES;
   readonly #ranges: Range[] = [];
   readonly #spare: Buffer[] = [];
@@ -91,6 +95,10 @@ export class RangeWindow {
     this.#growTo(Math.round((bytesPerSec * RANGE_MS) / 1_000));
     this.#next = position;
     this.#endsAt = object.totalBytes;
+    this.#noteEnd = noteSplit(object.url, () => {
+      this.hasGivenWay = true;
+      this.close();
+    });
   }
 
   /** The offset after the last byte that this window will deliver. */
@@ -124,6 +132,7 @@ export class RangeWindow {
 
   close(): void {
     this.drain();
+    if (!this.isClosed) this.#noteEnd();
     this.isClosed = true;
     for (const request of this.#requests) request.abort();
     freeMemory([...this.#spare.splice(0), ...this.#ranges.splice(0).map(({ memory }) => memory)]);

@@ -37,7 +37,7 @@ const RENEWAL_MS = 10_000;
 
 /** Decides, across the tries of one download, whether a split is worth it. */
 export class Splitter {
-  /** The rate of the latest split in bytes per second. It is 0 if that split failed before it was measured. */
+  /** The rate of the latest split in bytes per second. It is 0 if that split gave way, or failed unmeasured. */
   splitRate = Number.POSITIVE_INFINITY;
 
   constructor(readonly clock: TransferClock) {}
@@ -193,6 +193,7 @@ class SplitBody extends Readable {
       if (this.#renewal?.isAnswered && !(await this.#adopt(this.#renewal))) break;
     }
     window.close();
+    if (window.hasGivenWay) splitter.splitRate = 0;
   }
 
   /** Requests a tail that begins at the present position. */
