@@ -21,6 +21,7 @@ const BAR = 10;
 /** A problem's message is cut here to leave space for its fix. `status` shows the whole message. */
 const MAX_MESSAGE_CELLS = 160;
 const MAX_NAME_WIDTH = 24;
+const BRAND = /^NVIDIA (?:GeForce )?/;
 
 export function titleLine({ host, running, waiting, unlisted }: Snapshot, columns: number, colors: Colors): string {
   const { state, work, bridge, broker, up } = host;
@@ -94,8 +95,9 @@ export function resourceLines({ host }: Snapshot, colors: Colors): string[] {
   const cards = (gpus?.found === true ? gpus.cards : []).map((card) => {
     const bar = colors.cyan(progressBar(Math.min(100, (100 * (card.used_mib ?? 0)) / (card.total_mib ?? 1)), BAR));
     const holders = card.holders.map(({ job_id: id, task }) => (id === '' ? task : id.slice(0, 8)));
-    const others = card.foreign_mib < MIB_PER_GIB ? [] : [`${gibText(card.foreign_mib)} GiB of other programs`];
-    const notes = plain([memoryText(card), card.name, ...holders, ...others].join(' · '));
+    const others = card.foreign_mib < MIB_PER_GIB ? [] : [`others ${gibText(card.foreign_mib)} GiB`];
+    // A card's name can fill the rest of a narrow screen, so it comes last.
+    const notes = plain([memoryText(card), ...others, ...holders, card.name.replace(BRAND, '')].join(' · '));
     return `  ${padCells(`gpu ${card.index}`, width)}  ${bar} ${notes}`;
   });
   return [...lines, ...cards];

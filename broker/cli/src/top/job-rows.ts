@@ -111,7 +111,7 @@ function statusCell(job: JobRow, width: number): string {
 
 /** Drops the last clauses of a reason such as "resource gpu, held by job 1" until it fits, but keeps the first. */
 function leadingClauses(reason: string, width: number): string {
-  const clauses = reason.split(/(?=, held by |, behind | \()/);
+  const clauses = reason.split(/(?=, held by |, behind |, or GPU |, where | \((?!pid ))/);
   while (clauses.length > 1 && cellsOf(clauses.join('')) > width) clauses.pop();
   return clauses.join('');
 }

@@ -159,6 +159,27 @@ describe('the screen', () => {
     failed: [job('f', 'failed', { status: 'failed: cp exited with code 1: no room', endedAt: NOW - 120_000 })],
   };
 
+  it('shows who fills a card on 80x24, however long its name is', () => {
+    const card = (index, name, foreignGib, holders) => ({
+      index,
+      name,
+      total_mib: 49_140,
+      used_mib: 40_960,
+      foreign_mib: foreignGib * 1024,
+      holders,
+    });
+    const cards = [
+      card('0', 'NVIDIA RTX 6000 Ada Generation', 30, [{ job_id: '', task: 'executor stt' }]),
+      card('1', 'NVIDIA GeForce RTX 4090', 0, [{ job_id: 's0000000', task: 'command' }]),
+    ];
+    const status = 'waiting for GPU 0, where python3 (pid 7804) uses 30.0 of 48 GiB; to run beside it, use gpu_gib';
+    const waiting = [job('w', 'waiting', { name: busy.waiting[0].name, status })];
+    const { screen } = play({ host: { ...HOST, gpus: { found: true, cards } }, waiting }, []);
+    expect(screen).toMatch(/gpu 0 .* 40.0 of 48 GiB used · others 30.0 GiB · executor stt/);
+    expect(screen).toMatch(/gpu 1 .* 40.0 of 48 GiB used · s0000000 · RTX 4090/);
+    expect(screen).toMatch(/train.* GPU 0$/m);
+  });
+
   it('shows every section on 80x24, in aligned columns', () => {
     const { lines, screen } = play(busy, []);
     expect(lines.slice(2, 8).map((line) => line.replace(/─+$/, ''))).toEqual([
