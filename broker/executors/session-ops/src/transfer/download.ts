@@ -16,7 +16,7 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { startsAt } from '@reelhost/media/internal';
 import { TaskError } from '@reelhost/sdk';
-import { forbidsKeeping } from '../cache/cache-rules.js';
+import { forbidsKeeping, mayChangeUnseen } from '../cache/cache-rules.js';
 import { CachedSource } from '../cache/cached-source.js';
 import { MIN_PINNED_BYTES } from '../cache/entry-content.js';
 import { NewEntry } from '../cache/new-entry.js';
@@ -188,12 +188,16 @@ class Download {
     return this.#finish(file, declared);
   }
 
-  /** Only a strong ETag allows a split. A digest would reveal a mixture of two versions, but only by failing the op. */
+  /**
+   * Only a strong ETag that must change with the content allows a split. A digest would reveal a mixture of two
+   * versions, but only by failing the op.
+   */
   async #append(file: PartialFile, response: IncomingMessage): Promise<void> {
     const { transport, url } = this;
     const { bytes, totalBytes } = file;
     const etag = this.#etag;
-    if (etag === undefined || totalBytes === undefined) return file.append(response);
+    if (etag === undefined || totalBytes === undefined || mayChangeUnseen(etag, response.headers, 0))
+      return file.append(response);
     const body = this.#splitter.bodyOf(response, bytes, { transport, url, etag, totalBytes });
     await file.append(body).finally(() => body.destroy());
   }

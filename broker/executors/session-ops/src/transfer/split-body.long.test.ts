@@ -70,6 +70,7 @@ it('a slow disk is not taken for a slow store', async () => {
 it.each<[string, (store: RangedStore) => void]>([
   ['does not announce ranges', (store) => Object.assign(store, { saysRanges: false })],
   ['has only a weak ETag', (store) => Object.assign(store, { etag: 'W/"first"' })],
+  ['makes its ETag from a fixed time, as nginx does for Nix', (store) => Object.assign(store, { etag: '"1-300000"' })],
 ])('a slow store that %s gets one request, even for a known digest', async (_name, change) => {
   const object = FIRST.subarray(0, 3 * MIB);
   const { store, expectDelivery } = await slowStore(object);
