@@ -8,7 +8,11 @@ import { parseChunkSec, parseTimeout } from '../terminal/flag-values.js';
 export function withJobFlags(command: Command): Command {
   return command
     .option('--priority <number>', 'higher starts first; may be negative (default: 0)', parseInteger)
-    .option('--uses <resource>', 'hold a resource while it runs, such as gpu or cpu=4; may be repeated', addResources)
+    .option(
+      '--uses <resource>',
+      'hold a resource while it runs, such as gpu, gpu_gib=20 or cpu=4; may be repeated',
+      addResources,
+    )
     .option('--exclusive', 'run alone on this host')
     .option('--timeout <duration>', 'how long one attempt may run, such as 48h (default: no limit)', parseTimeout);
 }

@@ -72,6 +72,8 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
     const box = sandbox === undefined || sandbox === 'none' ? '' : `, sandbox ${sandbox}, network ${sandboxNetwork}`;
     return `${part} is ready${program}${box}`;
   },
+  'gpus.found': ({ cards }) => (hasAny(cards) ? `found the cards ${list(cards)}` : null),
+  'gpus.failed': ({ reason }) => `cannot read the cards: ${reason}`,
   'task.unrunnable': ({ task, reason }) => `the jobs of task ${task} will fail: ${reason}`,
   'container.proven': ({ part, container }) => `${part} runs sessions in ${container}`,
   'bridge.started': ({ gateway }) => `connecting to ${gateway}`,
@@ -124,6 +126,7 @@ const DETAILS: Readonly<Record<string, string>> = {
   'sandbox.back': 'the sandbox {sandbox} works again',
   'scratch.restored': 'recreated its temporary files, which had been removed',
   'gpu.not_usable': 'the GPU encoder {encoder} does not work: {reason}',
+  'gpus.found': 'found no NVIDIA card',
   'gpu.tried': 'GPU encoders that work here: {encoders}',
   'op.started': 'job {jobId}: {op} began',
   'op.settled': 'job {jobId}: {op} is done after {ms}',
