@@ -4,11 +4,11 @@ import { GPU, type GpusView } from '@reelhost/protocol/internal';
 import { type Card, sharesOfCard } from '../model/gpus.js';
 import { NO_JOB } from '../model/hold.js';
 import type { Job } from '../model/job.js';
-import { countOf, type Needs, sharesOf } from '../model/needs.js';
+import { countOf, type Needs } from '../model/needs.js';
 import { listShares, type Shares } from '../model/shares.js';
-import { CardChoice } from '../sharing/card-choice.js';
+import { CardChoice, cardRequest } from '../sharing/card-choice.js';
 import { cardHolders } from '../sharing/card-holders.js';
-import { freeShares, listedShares, residentUnits } from '../sharing/units.js';
+import { freeShares, listedShares } from '../sharing/units.js';
 import type { Core } from '../state.js';
 
 const SHOWN_PROGRAMS = 5;
@@ -60,8 +60,7 @@ export function cardWait(core: Core, job: Job, needs: Needs, ours: Wait): Wait {
   if (fault !== null) return { message: `the GPUs to answer again: ${fault}`, jobs: [] };
   if (!isCurrent) return { message: UNANSWERED, jobs: [] };
   const choice = new CardChoice(core, listedShares(core, GPU));
-  const held = sharesOf(residentUnits(core, needs), GPU);
-  const request = { uses: needs.uses, job, ...(held.size > 0 && { held, shared: needs.shared }) };
+  const request = cardRequest(core, needs, job);
   const { forced, others, count } = choice.options(request);
   const candidates = [...forced, ...(count > 0 ? others : [])];
   const free = freeShares(core, GPU);

@@ -1,5 +1,6 @@
 /** Decides which waiting jobs set their resources aside, so that later jobs cannot take them. */
 import type { Job } from '../model/job.js';
+import { isShutOut } from '../sharing/card-choice.js';
 import type { Core } from '../state.js';
 import { ancestorsOf, lendersAmong } from '../steps/lending.js';
 import type { Round } from './decision.js';
@@ -16,15 +17,20 @@ const IN_LINE: readonly Placement['blocker'][] = ['queue', 'slot', 'host', 'reso
  * resources are free, and the resources whenever the slot is free. But of the jobs that wait for their queue, only the
  * next one claims resources, which would otherwise stand idle until all jobs before it have run.
  *
- * A job that fits on a kept unit claims nothing, or it would hold back the jobs that may start there.
+ * A job that fits on a kept unit claims nothing, or it would hold back the jobs that may start there. Nor does
+ * a job that is shut out of the cards, because the end of other work would not let it start.
  */
 export function claim(core: Core, { budget, waitingQueues }: Round, job: Job, placement: Placement): void {
   const { blocker, needs, peer } = placement;
-  if (!IN_LINE.includes(blocker)) return;
+  if (blocker !== 'capacity' && !IN_LINE.includes(blocker)) return;
+  const borrows = (): boolean => lendersAmong(ancestorsOf(core, job), needs).length > 0;
+  const isOut = needs !== null && isShutOut(core, needs, job) && !borrows();
+  core.gpus.hasShutOutJob ||= isOut;
+  if (isOut || blocker === 'capacity') return;
   const isNext = !waitingQueues.has(job.definition.queue);
   waitingQueues.add(job.definition.queue);
   if (blocker === 'kept' || needs === null || peer === null) return;
-  if (lendersAmong(ancestorsOf(core, job), needs).length > 0) return;
+  if (borrows()) return;
   if (blocker === 'resource' || blocker === 'host') job.isClaiming = true;
   if (!needs.exclusive && (!job.isClaiming || (blocker === 'queue' && !isNext))) return;
   const claimed = { job, needs, peer, keeps: blocker === 'resource' ? budget.keepable(needs, job) : undefined };

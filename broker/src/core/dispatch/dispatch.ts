@@ -100,6 +100,7 @@ function keepReserved(core: Core, reserved: readonly Reserved[]): void {
  */
 function runRound(core: Core, demands: Demand[]): Reserved[] {
   core.claims = [];
+  core.gpus.hasShutOutJob = false;
   separateAwaitedJobs(core);
   const heads = servedHeads(core);
   if (heads.items.length === 0) return [];

@@ -270,3 +270,70 @@ it.each([true, false])(
     expect(h.stats.gpu_fault).toBeUndefined();
   },
 );
+
+describe('work that is shut out of the cards', () => {
+  const causes = {
+    'a notebook': (h) => h.allocate(0, 20),
+    'a failing query': (h) => {
+      h.fault = MISMATCH;
+    },
+  };
+
+  it.each(Object.keys(causes))('by %s claims neither the host nor another resource', (cause) => {
+    const h = new Host([24], {}, { resources: { disk: 1 } });
+    h.answer();
+    causes[cause](h);
+    const job = h.use({ gpu: 1, disk: 1 }, { exclusive: true });
+    h.wait(3);
+    const other = h.use({ disk: 1 });
+    expect([h.job(other).state, h.stats.host_taken]).toEqual(['executing', false]);
+    [h.fault, h.programs] = [null, {}];
+    h.wait(3);
+    h.use({});
+    expect(h.finish(other)).toEqual([job]);
+  });
+
+  it.each(Object.keys(causes))("by %s lets a whole-host job pass a resident executor's first start", (cause) => {
+    const h = new Host([24], { a: {} });
+    causes[cause](h);
+    const job = h.use({}, { exclusive: true });
+    expect(h.job(job).state).toBe('executing');
+    h.finish(job);
+    [h.fault, h.programs] = [null, {}];
+    h.wait(3);
+    expect(h.states).toBe('a loading');
+  });
+
+  it('by a failing query does not keep the card from the relay', () => {
+    const h = new Host([24]);
+    h.answer();
+    h.fault = MISMATCH;
+    const job = h.use();
+    h.wait(3);
+    expect(h.hold()).toBe('held');
+    h.fault = null;
+    h.wait(3);
+    expect(h.hold()).toBe('wanted');
+    h.ask('release', { hold_id: 'h' });
+    expect(h.started()).toEqual([job]);
+  });
+
+  it('as a resident executor that wants more cards than there are holds back no job, step or relay', () => {
+    const h = new Host([24], { a: { uses: { gpu: 2 } } });
+    for (const submit of [() => h.use(), () => h.use({ gpu: 1 }, { parent: h.use({}), step: 'a' })]) {
+      const job = submit();
+      expect(h.where(job)).toBe('0');
+      h.finish(job);
+    }
+    expect(h.hold()).toBe('held');
+  });
+
+  it('because its card has vanished starts when the card is back', () => {
+    const h = new Host([24]);
+    const [first, second] = [h.use(), h.use()];
+    h.sizes = [];
+    expect([...h.wait(3), ...h.finish(first), ...h.wait(5)]).toEqual([]);
+    h.sizes = [24];
+    expect(h.wait(3)).toEqual([second]);
+  });
+});

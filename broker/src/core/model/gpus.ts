@@ -52,6 +52,8 @@ export class Gpus {
   isReading = false;
   /** Whether work may start on the last answer's figures. That ends with a break in the queries. */
   isCurrent = false;
+  /** Whether the last round met a job that only another answer can admit. Such a job has no claim. */
+  hasShutOutJob = false;
   /** The timer of the next query. */
   timer: Timer | null = null;
   /** The cards of each holder in the last round, by its key. */

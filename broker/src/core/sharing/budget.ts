@@ -9,6 +9,7 @@ import { countOf, type Needs, ownCount, type Wanted } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import { listShares, NO_SHARES } from '../model/shares.js';
 import type { Core } from '../state.js';
+import { isShutOut } from './card-choice.js';
 import { idleCoordinators } from './coordinators.js';
 import { type Entry, type Fit, planKey, SharePlan } from './share-plan.js';
 import { overtakes } from './turns.js';
@@ -124,7 +125,7 @@ export class Budget {
   /** Subtracts the needs of the clients that wait for a hold ahead of this job. */
   advanceTo(job: Job): void {
     for (const [key, waiter] of this.core.holdWaiters) {
-      if (this.#passed.has(waiter) || isAhead(job, waiter)) continue;
+      if (this.#passed.has(waiter) || isAhead(job, waiter) || isShutOut(this.core, waiter.needs)) continue;
       this.#passed.add(waiter);
       // Skip a client that already has a hold. All its requests share that hold, which is already subtracted.
       if (!this.core.holds.has(key)) this.take(awaitedNeeds(this.core, waiter), undefined, waiter);

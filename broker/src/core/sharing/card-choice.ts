@@ -7,16 +7,17 @@
  */
 import { gibOf, MIB_PER_GIB } from '@reelhost/daemon/gpus/listing';
 import type { ResourceCounts } from '@reelhost/protocol';
-import { GPU, GPU_GIB } from '@reelhost/protocol/internal';
+import { GPU, GPU_GIB, namesGpus } from '@reelhost/protocol/internal';
 import { isPrivate } from '../jobs/access.js';
 import type { Card } from '../model/gpus.js';
 import type { Job } from '../model/job.js';
-import { countOf, type Needs } from '../model/needs.js';
+import { countOf, type Needs, sharesOf, type Wanted } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import { type Choice, NO_SHARES, type Shares } from '../model/shares.js';
 import type { Core } from '../state.js';
 import { residentKey } from './card-holders.js';
 import { serversOf } from './servers.js';
+import { listedShares, residentUnits } from './units.js';
 
 /** Freed memory shows up to a few seconds after its process has exited. */
 const FREED_WITHIN_MS = 5_000;
@@ -49,6 +50,24 @@ export function candidatesAmong(core: Core, all: Shares, uses: ResourceCounts): 
 
 export function cardCount(uses: ResourceCounts): number {
   return countOf(uses, GPU) || Math.min(1, countOf(uses, GPU_GIB));
+}
+
+/**
+ * Whether waiting work would get no card even after all the host's work had ended, because the query fails or the cards
+ * are filled or too small. Such work holds back no other work, whatever else it needs. A client is never shut out.
+ */
+export function isShutOut(core: Core, needs: Wanted, job?: Job): boolean {
+  if (!core.policy.findsCards || !namesGpus(needs.uses) || needs.units !== undefined) return false;
+  const choice = new CardChoice(core, listedShares(core, GPU));
+  const request = cardRequest(core, needs, job);
+  const { forced, count } = choice.options(request);
+  return forced.length + count > 0 && (core.gpus.fault !== null || choice.possible(request).length === 0);
+}
+
+/** What work asks of the cards. If its resident executor is not loaded, that includes the executor's part. */
+export function cardRequest(core: Core, needs: Needs, job: Job | undefined): ShareRequest {
+  const held = sharesOf(residentUnits(core, needs), GPU);
+  return { uses: needs.uses, job, ...(held.size > 0 && { held, shared: needs.shared }) };
 }
 
 export interface Outlook {

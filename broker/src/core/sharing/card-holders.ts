@@ -52,8 +52,9 @@ export function hasCardWork(core: Core): boolean {
 }
 
 /** A resident executor that waits for its first start counts as a job, because jobs may be waiting for its tasks. */
-export function awaitsCards({ policy, holdWaiters, claims }: Core): boolean {
+export function awaitsCards({ policy, gpus, holdWaiters, claims }: Core): boolean {
   if (!policy.findsCards) return false;
+  if (gpus.hasShutOutJob) return true;
   for (const { needs } of holdWaiters.values()) if (needs.shared !== undefined && usesCards(needs)) return true;
   return claims.some(({ needs }) => usesCards(needs));
 }

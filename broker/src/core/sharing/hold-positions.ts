@@ -10,6 +10,7 @@ import { type HoldWaiter, isAhead, type Position } from '../model/hold.js';
 import type { Needs } from '../model/needs.js';
 import { after, type Core } from '../state.js';
 import { Budget } from './budget.js';
+import { isShutOut } from './card-choice.js';
 
 /** A waiting client loses its queue positions unless it sends `hold` again within this time. */
 const POSITION_TIMEOUT_MS = 5_000;
@@ -63,7 +64,7 @@ export function budgetAt(core: Core, position: Position | null, needs: Needs): B
   // kind. Waiters of the same kind do not count. At equal positions, the client goes first.
   for (const other of core.holdWaiters.values()) {
     const isClient = other.needs.shared === undefined;
-    if (isClient === (needs.shared === undefined)) continue;
+    if (isClient === (needs.shared === undefined) || isShutOut(core, other.needs)) continue;
     if (position === null || (isClient ? isAhead(other, position) : !isAhead(position, other)))
       budget.take(other.needs);
   }

@@ -7,6 +7,7 @@ import { isAhead } from '../model/hold.js';
 import { isSuspect, type Job, runsBefore } from '../model/job.js';
 import type { Needs } from '../model/needs.js';
 import { Budget } from '../sharing/budget.js';
+import { isShutOut } from '../sharing/card-choice.js';
 import { overtakes } from '../sharing/turns.js';
 import { awaitedNeeds, awaitedOfResident } from '../sharing/units.js';
 import type { Core } from '../state.js';
@@ -40,7 +41,7 @@ function needsAhead(core: Core, step: Job, wanted: Needs | null): Needs[] {
   // work, this budget starts with the resources of `runs`, and then subtracts those of each blocked job or client.
   const blocked = new Budget(core, among(runs));
   const ahead: Needs[] = [];
-  const clients = new Map(core.holdWaiters);
+  const clients = new Map([...core.holdWaiters].filter(([, waiter]) => !isShutOut(core, waiter.needs)));
   const addClientsBefore = (job: Job): void => {
     for (const [key, client] of clients) {
       if (isAhead(job, client) || core.holds.has(key)) continue;
