@@ -202,6 +202,20 @@ describe('the broker asks', () => {
     expect(h.answered).toBe(7);
   });
 
+  it("no more often for a resident executor's quick jobs than for one long job", () => {
+    const h = new Host([24], { a: {} });
+    h.answer();
+    h.workOff();
+    const before = h.answered;
+    for (let n = 0; n < 20; n++) {
+      const job = h.use({}, {}, 'a');
+      h.pass(100);
+      h.finish(job);
+      h.pass(100);
+    }
+    expect(h.answered - before).toBe(2);
+  });
+
   it('anew before a job starts on a card that it has not watched', () => {
     const h = new Host([24]);
     h.answer();

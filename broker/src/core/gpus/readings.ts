@@ -6,7 +6,7 @@ import { applyTransition, brokerError } from '../dispatch/settlement.js';
 import type { Card, GpuReading } from '../model/gpus.js';
 import { isFinal } from '../model/job.js';
 import { Policy } from '../model/needs.js';
-import { capacityFault, hasCardWork } from '../sharing/card-holders.js';
+import { awaitsCards, capacityFault, hasCardWork } from '../sharing/card-holders.js';
 import { after, type Core, log } from '../state.js';
 import { Attribution } from './attribution.js';
 
@@ -23,7 +23,7 @@ export function followCards(core: Core): void {
     gpus.isCurrent = false;
     gpus.timer?.cancel();
     gpus.timer = null;
-  } else if (!gpus.isCurrent && gpus.fault === null) query(core);
+  } else if (!gpus.isCurrent && gpus.fault === null && awaitsCards(core)) query(core);
   else gpus.timer ??= after(core, gpus.readAt + POLL_MS - core.now.mono, () => query(core));
 }
 
