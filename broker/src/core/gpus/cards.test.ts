@@ -53,6 +53,17 @@ it.each([
   expect(refusal(h, uses)).toContain(message);
 });
 
+it('refuses the jobs of a task whose size no card has, and lets them wait on a host without cards', () => {
+  const hostOf = (sizes) => new Host(sizes, {}, { tasks: { t: { uses: gib(80) } } });
+  const small = hostOf([24]);
+  expect(small.job(small.use({})).error.type).toBe('no_resource');
+  expect(refusal(small, {})).toContain("it uses 80 GiB of one card, but this host's card has 24 GiB");
+  const empty = hostOf([]);
+  const jobs = [empty.use({}), empty.use({})];
+  empty.sizes = [80, 80];
+  expect(empty.wait(3)).toEqual(jobs);
+});
+
 it('gives a job that waits for a whole card the first one that becomes free', () => {
   const h = new Host();
   const [long, short] = [h.use(gib(4)), h.use(gib(4))];

@@ -6,7 +6,7 @@ import { applyTransition, brokerError } from '../dispatch/settlement.js';
 import type { Card, GpuReading } from '../model/gpus.js';
 import { isFinal } from '../model/job.js';
 import { Policy } from '../model/needs.js';
-import { awaitsCards, capacityFault, hasCardWork } from '../sharing/card-holders.js';
+import { awaitsCards, hasCardWork, jobCapacityFault } from '../sharing/card-holders.js';
 import { after, type Core, log } from '../state.js';
 import { Attribution } from './attribution.js';
 
@@ -83,7 +83,7 @@ function notePeaks(core: Core, used: ReadonlyMap<string, number>): void {
 function refuseUnchecked(core: Core): void {
   for (const id of core.gpus.unchecked) {
     const job = core.jobs.get(id);
-    const fault = capacityFault(core, job?.definition.needs?.uses ?? {});
+    const fault = job && jobCapacityFault(core, job.definition);
     if (job === undefined || fault === undefined || isFinal(job.state) || job.state === 'executing') continue;
     applyTransition(core, job, { to: 'discarded', error: brokerError('no_resource', fault) });
   }

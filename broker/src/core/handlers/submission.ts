@@ -36,8 +36,9 @@ import type { Peer } from '../model/peer.js';
 import { isBusy, type Session, unusableSession } from '../model/session.js';
 import { refuseNewWork, refuseUnstorable } from '../new-work.js';
 import { ENVELOPE_BYTES } from '../settings.js';
-import { capacityFault } from '../sharing/card-holders.js';
+import { jobCapacityFault } from '../sharing/card-holders.js';
 import { scriptOf } from '../sharing/nested-waits.js';
+import { needsOn } from '../sharing/policy.js';
 import { type Core, log, loggedIds, refuse, refuseFull, reply } from '../state.js';
 import { addStep, noteLimitedStep, requestStep } from '../steps/step-requests.js';
 
@@ -83,7 +84,7 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
   else job.fromJob = scriptOf(core, peer);
   addOwnedStep(core, job);
   if (session !== null) session.running = job;
-  if (core.policy.findsCards && core.gpus.cards === null && namesGpus(definition.needs?.uses ?? {}))
+  if (core.policy.findsCards && core.gpus.cards === null && namesGpus(needsOn(core, job, null)?.uses ?? {}))
     core.gpus.unchecked.add(id);
   core.counters.enqueued++;
   if (job.step !== null) core.stepCounters.enqueued++;
@@ -92,9 +93,10 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
   if (request.watch === true) watchOrSendOutcome(core, peer, job);
 }
 
-function definitionFault(core: Core, { needs, after, sessionId }: JobDefinition): string | undefined {
+function definitionFault(core: Core, definition: JobDefinition): string | undefined {
+  const { after, sessionId } = definition;
   if (after.length > 0 && sessionId !== null) return 'a job of a session cannot have after';
-  return dependencyFault(core, after) ?? (needs === null ? undefined : capacityFault(core, needs.uses));
+  return dependencyFault(core, after) ?? jobCapacityFault(core, definition);
 }
 
 function idOf(core: Core, options: EnqueueOptions): string {

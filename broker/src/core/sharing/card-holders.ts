@@ -11,7 +11,8 @@ import {
 } from '@reelhost/protocol/internal';
 import { sharesOfCard } from '../model/gpus.js';
 import { type Hold, NO_JOB } from '../model/hold.js';
-import { countOf, type Needs, sharesOf } from '../model/needs.js';
+import type { JobDefinition } from '../model/job.js';
+import { countOf, mergeNeeds, type Needs, sharesOf } from '../model/needs.js';
 import type { Shares } from '../model/shares.js';
 import type { Core } from '../state.js';
 import { lenderOf, ownShares } from './units.js';
@@ -79,6 +80,16 @@ export function capacityFault({ policy, gpus }: Core, uses: ResourceCounts): str
   const sizes = cards.map((card) => (card.totalMib === null ? 'an unknown size' : `${sharesOfCard(card)} GiB`));
   const wanted = count > 1 ? `${count} cards of at least ${gib} GiB each` : `${gib} GiB of one card`;
   return `it uses ${wanted}, but this host's ${cards.length === 1 ? 'card has' : 'cards have'} ${sizes.join(', ')}`;
+}
+
+/**
+ * Why the host refuses a job. Its task's `uses` count too, because no check of the configuration knows the sizes of the
+ * cards. A host that has found none lets the task's jobs wait for them.
+ */
+export function jobCapacityFault(core: Core, { task, needs }: JobDefinition): string | undefined {
+  const ofTask = core.policy.units.has(GPU) ? core.policy.tasks.get(task)?.needs : null;
+  const all = mergeNeeds(needs, ofTask ?? null);
+  return all === null ? undefined : capacityFault(core, all.uses);
 }
 
 /** Whether work must wait for the first query, which decides whether the units of a declared `gpu` are cards. */
