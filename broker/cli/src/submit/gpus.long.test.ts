@@ -168,6 +168,16 @@ describe.concurrent('a configured host', () => {
     expect(await owner.ok('submit', 'show', '--follow')).toBe(wanted);
   });
 
+  test("leaves a shell's cards to a job on a declared gpu that is only counted, without a warning", async ({
+    owner,
+  }) => {
+    prepare(owner);
+    await owner.up('[resources]\ngpu = ["0", "7"]\n');
+    owner.env.CUDA_VISIBLE_DEVICES = '1';
+    const { out, err } = await owner.run('submit', '--follow', '--uses', 'gpu', '--', 'sh', 'show.sh');
+    expect([out, err.includes('warning')]).toEqual(['1 - -\n', false]);
+  });
+
   test.runIf(requires('python'))(
     'shows a resident executor its card, and any other only the order',
     async ({ owner }) => {

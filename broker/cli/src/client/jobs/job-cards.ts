@@ -8,19 +8,18 @@ import { freshGpus, knownGpus } from '../connect/gpus.js';
 const FIRST_ANSWER_MS = 2_000;
 
 /**
- * Waits briefly until the host knows its cards, and warns if this shell shows other cards than the host uses.
+ * Waits briefly until the host has found its cards, and warns if this shell shows other cards than the host uses.
  * @param chosen the names of the variables that the job sets itself
  */
 export async function checkCards(client: BrokerClient, chosen: readonly string[] = []): Promise<void> {
   let gpus = await knownGpus(client);
-  if (gpus?.age_ms === null) gpus = await freshGpus(client, FIRST_ANSWER_MS);
+  if (gpus?.found !== true) return;
+  if (gpus.age_ms === null) gpus = await freshGpus(client, FIRST_ANSWER_MS);
   if (gpus === undefined || chosen.includes(VISIBLE_DEVICES) || isSetByHost(process.env)) return;
   const [own, ofHost] = [process.env[VISIBLE_DEVICES], gpus.visible_devices];
-  if (own === ofHost || (own === undefined && !gpus.found)) return;
+  if (own === ofHost) return;
   const shown = (value: string | undefined): string => (value === undefined ? 'none' : JSON.stringify(value));
   const values = `${VISIBLE_DEVICES}: ${shown(ofHost)} for the host, ${shown(own)} here`;
-  const fix = gpus.found
-    ? 'to use yours, start the host from this shell'
-    : `to keep yours, add --env ${VISIBLE_DEVICES}`;
+  const fix = 'to use yours, start the host from this shell';
   printNotice(`warning: the host chooses the job's cards, whatever this shell shows (${values}); ${fix}`);
 }
