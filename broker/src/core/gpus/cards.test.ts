@@ -46,6 +46,8 @@ it.each([
   [[24, 80], { gpu: 2, gpu_gib: 40 }, 'it uses 2 cards of at least 40 GiB each'],
   [[null], gib(1), "this host's card has an unknown size"],
   [[], whole(), 'it has found no NVIDIA card, because nvidia-smi lists none'],
+  [[24], { gpu_gb: 8 }, 'there is no resource gpu_gb; this host has gpu, gpu_gib'],
+  [[], { gpu_gb: 8 }, 'this host has none'],
   [[24], { gpu: 1, disk: 1 }, 'there is no resource disk'],
 ])('on cards of %j GiB, %j is refused', (sizes, uses, message) => {
   const h = new Host(sizes);

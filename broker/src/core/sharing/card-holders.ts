@@ -67,8 +67,11 @@ function usesCards(needs: Needs | null): boolean {
 /** Why the host can never grant `uses`, or undefined. Until its cards are known, it assumes that they will suffice. */
 export function capacityFault({ policy, gpus }: Core, uses: ResourceCounts): string | undefined {
   const isDeclared = !policy.findsCards && namesGpus(policy.resources);
-  if (!namesGpus(uses) || isDeclared) return usesFault(uses, policy.resources);
-  const others = usesFault(withoutGpus(uses), policy.resources);
+  if (isDeclared) return usesFault(uses, policy.resources);
+  // Only the message reads this entry, to list the name for whoever has mistyped it.
+  const named = countOf(policy.resources, GPU) > 0 ? { ...policy.resources, [GPU_GIB]: 0 } : policy.resources;
+  if (!namesGpus(uses)) return usesFault(uses, named);
+  const others = usesFault(withoutGpus(uses), named);
   if (others !== undefined || (policy.findsCards && gpus.cards === null)) return others;
   const cards = policy.findsCards ? [...(gpus.cards?.values() ?? [])] : [];
   if (cards.length === 0)
