@@ -68,7 +68,9 @@ export function cardWait(core: Core, job: Job, needs: Needs, ours: Wait): Wait {
   const [emptiest] = filled.flatMap(({ unit }) => cards?.get(unit) ?? []).sort((a, b) => leftGib(b) - leftGib(a));
   if (emptiest === undefined) return ours;
   const isWhole = countOf(needs.uses, GPU) > 0 || filled.some((each) => each.unit === emptiest.index && each.isWhole);
-  const advice = isWhole ? `; to run beside it, use gpu_gib in place of gpu (${leftGib(emptiest)} GiB are left)` : '';
+  const change = countOf(needs.uses, GPU) > 0 ? 'gpu_gib in place of gpu' : 'a smaller gpu_gib';
+  const left = leftGib(emptiest);
+  const advice = isWhole && left > 0 ? `; to run beside it, use ${change} (${left} GiB are left)` : '';
   const text = `GPU ${emptiest.index}, where ${foreignText(emptiest)}`;
   return filled.length === candidates.length || ours.jobs.length === 0
     ? { message: `${text}${advice}`, jobs: [] }

@@ -38,6 +38,15 @@ describe('beside other programs', () => {
     expect(h.wait(2)).toEqual([job]);
   });
 
+  it.each([
+    [20, gib(24), '20.0 of 24 GiB; to run beside it, use a smaller gpu_gib (4 GiB are left)'],
+    [23.6, { gpu: 1 }, '23.6 of 24 GiB'],
+  ])('with %d GiB taken, %j gets only advice that it can follow', (taken, uses, text) => {
+    const h = new Host([24]);
+    h.allocate(0, taken, { pid: 4242 });
+    expect(h.why(h.use(uses))).toBe(`GPU 0, where python3 (pid 4242) uses ${text}`);
+  });
+
   it('the declared size of a job that has not allocated yet counts too, and hides no older program', () => {
     const h = new Host([24]);
     h.allocate(0, 10);
