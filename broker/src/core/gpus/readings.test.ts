@@ -110,6 +110,16 @@ describe('beside other programs', () => {
     expect(h.wait(3)).toEqual([next]);
   });
 
+  it('a job for two cards leaves the free one to later jobs until the other is free too', () => {
+    const h = new Host();
+    h.allocate(1, 20);
+    const [both, first, second] = [h.use({ gpu: 2 }), h.use(), h.use()];
+    expect(h.where(both, first, second)).toBe('- 0 -');
+    h.programs = {};
+    expect(h.wait(3)).toEqual([]);
+    expect([...h.finish(first), ...h.wait(3)]).toEqual([both]);
+  });
+
   it('a job that would fit after our work keeps its claim', () => {
     const h = new Host([24]);
     h.allocate(0, 8);
