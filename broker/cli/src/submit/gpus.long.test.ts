@@ -58,6 +58,11 @@ describe.concurrent('a host without a configuration', () => {
     expect(other.err).toMatch(/warning: .*CUDA_VISIBLE_DEVICES/);
     const plain = await submit();
     expect([plain.out, plain.err.includes('warning')]).toEqual(['0 - -\n', false]);
+    const step = 'unset CUDA_VISIBLE_DEVICES; reelhost submit --step a --uses gpu -- sh show.sh';
+    expect(await owner.run('submit', '--follow', '--', 'sh', '-c', step)).toMatchObject({
+      out: '2 PCI_BUS_ID -\n',
+      err: expect.not.stringContaining('warning'),
+    });
     expect((await submit('--uses', 'gpu=2')).err).toContain('this host has 1');
   });
 
