@@ -1,5 +1,6 @@
 /** What a waiting job keeps from later jobs, if units have shares. */
 import { describe, expect, it } from 'vitest';
+import { CardHost } from '../../tests/card-host.js';
 import { ShareHost as Host, TWO_EACH } from '../../tests/share-host.js';
 
 describe('the first job that lacks only shares', () => {
@@ -38,6 +39,18 @@ describe('the first job that lacks only shares', () => {
     h.fill(1, 1, 2);
     h.request(h.client({ from_job: feeder }), 'watch', { job_ids: [h.use(1)] });
     expect(h.started()).toEqual([]);
+  });
+
+  it.each(['follow them', 'they are seen to wait for'])('is not overtaken beside scripts with jobs that %s', (kind) => {
+    const h = new Host();
+    const [long, ...short] = h.fill(1, 1, 1, 1, 1, 1);
+    for (const script of [long, ...short.slice(0, 3)]) {
+      const child = h.enqueue(h.client({ from_job: script }), 't', kind === 'follow them' ? { after: [script] } : {});
+      if (kind !== 'follow them') h.waitIn(script, child);
+    }
+    const urgent = h.use(2, { priority: 100 });
+    for (const script of [short[1], short[0], short[2]]) h.finish(script);
+    expect(h.where(long, urgent, short[3])).toBe('0 1 0');
   });
 
   it('leaves later jobs a unit that could not hold it, even if that has fewer free shares', () => {
@@ -132,6 +145,25 @@ describe('no unit is kept from', () => {
     expect(h.started()).toEqual([children[0]]);
     // The first script can then end, so the units are kept again.
     expect([h.finish(children[0]), h.finish(first)]).toEqual([[], [whole, children[1]]]);
+  });
+
+  it.each(['poll', 'watch'])('the jobs that two scripts on found cards %s', (how) => {
+    const h = new CardHost();
+    const scripts = [h.use({ gpu_gib: 4 }), h.use({ gpu_gib: 4 })];
+    const whole = h.use();
+    const uses = { gpu_gib: 4 };
+    const children = scripts.map((script) => {
+      const client = h.client({ from_job: script });
+      if (how === 'poll') return h.enqueue(client, 't', { uses });
+      const child = h.use(uses);
+      h.request(client, 'watch', { job_ids: [child] });
+      return child;
+    });
+    h.wait(1);
+    expect(h.where(...scripts, whole, children[0])).toBe('0 1 - 1');
+    for (const id of [children[0], scripts[0]]) h.finish(id);
+    h.wait(10);
+    expect(h.where(whole, children[1])).toBe('0 1');
   });
 
   it('a dependency of an awaited job', () => {

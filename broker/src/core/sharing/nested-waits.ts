@@ -107,13 +107,21 @@ export function dueJobsAwaitedByAnyone(core: Core): Job[] {
 }
 
 /**
- * The executions of the scripts that have submitted a job which is unfinished, and those that wait for such a script.
- * A script may wait for that job unseen, as by polling for its file or its port.
+ * The executions of the scripts that may wait unseen for a job that they have submitted, as by polling for its file or
+ * its port, and those that wait for such a script. That job is unfinished, does not follow its script, and is not
+ * known to be awaited, which would let it start on a kept unit.
  */
 export function possibleWaiters(core: Core): Set<Execution> {
-  const hasSubmitted = ({ job }: Execution): boolean =>
-    ((job.step === null ? job : core.jobs.get(job.step.root))?.submitted?.size ?? 0) > 0;
-  return withEnclosingRuns(core, [...core.executions.values()].filter(hasSubmitted));
+  let awaited: Set<Job> | undefined;
+  const mayPoll = ({ job }: Execution): boolean => {
+    const script = job.step === null ? job : core.jobs.get(job.step.root);
+    for (const each of script?.submitted ?? []) {
+      awaited ??= new Set(awaitedJobs(core));
+      if (!awaited.has(each) && script?.dependents?.has(each) !== true) return true;
+    }
+    return false;
+  };
+  return withEnclosingRuns(core, [...core.executions.values()].filter(mayPoll));
 }
 
 /** How many queued jobs would start during a pause or a stop, because a running job waits for them. */
