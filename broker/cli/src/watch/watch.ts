@@ -217,9 +217,11 @@ class Watcher {
         throw error;
       });
       const others = running.size + this.#backlog.heldBack(running).length;
-      if (others + work.ready.length + work.waiting < this.left.count && options.once !== true) {
+      const found = others + work.ready.length + work.waiting;
+      // If the folder has gone during the scan, files are missing, or an upload seems to have lost its writer.
+      if (found !== this.left.count && options.once !== true) this.#requireFolders();
+      if (found < this.left.count && options.once !== true) {
         // Files have gone without a job, perhaps with their disk.
-        this.#requireFolders();
         const unmounted = wasUnmounted ?? this.left.unmountedReason(folder);
         if (unmounted !== undefined) throw new CommandError(ExitCode.unhealthy, unmounted);
       }
