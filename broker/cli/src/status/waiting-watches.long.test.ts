@@ -59,7 +59,14 @@ test('a pause, files that do not count and an absent card leave the host healthy
   expect(await says('priority', '5', '--task', 'note')).toBe(true);
   expect(await says('cancel', '--find', 'no such name')).toBe(true);
   expect(await says('cancel', '--task', 'command')).toBe(false);
-  expect(await says('cancel', '--queue', 'other')).toBe(false);
+  // The pause makes the queue known, so that the filter is not refused.
+  await owner.ok('pause', '--queue', 'other');
+  expect(await owner.run('cancel', '--queue', 'other')).toMatchObject({
+    code: 0,
+    err: expect.not.stringContaining(further),
+  });
+  await owner.ok('resume', '--queue', 'other');
+  expect(await says('priority', '5', '--queue', 'default')).toBe(true);
   expect(await says('wait', '--failed')).toBe(false);
 
   await owner.ok('resume');
