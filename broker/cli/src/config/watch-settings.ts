@@ -1,6 +1,7 @@
 /** Defines the settings of a watch and finds their faults, for a `[[watch]]` and for the flags of `reelhost watch`. */
 import type { Fault, Settings } from '@reelhost/daemon/tasks/settings';
 import { ffmpegWords, otherProgramProblem } from '../core/ffmpeg-words.js';
+import { fieldsOf, textOf } from '../core/json-fields.js';
 import { gatewayProblem } from './sender-credential.js';
 import type { WatchConfig } from './watch-table.js';
 
@@ -40,10 +41,12 @@ export function* watchFaults(watch: WatchSettings, named = asKey): Generator<Fau
   if (args !== undefined && !/\{(?:in|name)\}/.test(args))
     yield ['args', `must name the file with {in} or {name}${unknownIn(args)}`];
   if (args?.includes('{out}') && out === undefined) yield ['args', `has {out}, which needs ${named('out')}`];
-  // As text, such a word would give the results of all files one name.
-  const [likeOut] = (out !== undefined && !args?.includes('{out}') && args?.match(/\{out[\w-]*\}/i)) || [];
-  if (likeOut !== undefined) yield ['args', `must name the result with {out}; ${likeOut} is no placeholder here`];
-  const missing = required.filter((name) => !Object.hasOwn(JSON.parse(taskArgsOf(watch)), name));
+  const values = fieldsOf(JSON.parse(taskArgsOf(watch)));
+  // The argument `out` names the result. With an unknown placeholder and no known one, all results would get one name.
+  const result = out === undefined ? '' : (textOf(values['out']) ?? '');
+  if (!/\{(?:in|out|name)\}/.test(result) && unknownIn(result) !== '')
+    yield ['args', `must name the result with {out}${unknownIn(result)}`];
+  const missing = required.filter((name) => !Object.hasOwn(values, name));
   if (missing.length > 0) yield ['args', `must have "${missing.join('", "')}", which the task ${task} needs`];
   const problem = gateway === undefined ? undefined : gatewayProblem(gateway);
   if (problem !== undefined) yield ['gateway', problem];
@@ -68,6 +71,6 @@ export function* combinationFaults(watch: WatchSettings, named = asKey): Generat
  * because it stays text, as `%{pts}` must for a filter.
  */
 function unknownIn(text: string): string {
-  const [word] = /\{(?!(?:in|out)\})\w+\}/.exec(text) ?? [];
+  const [word] = /(?<![$%])\{(?!(?:in|out)\})\w+\}/.exec(text) ?? [];
   return word === undefined ? '' : `; ${word} is no placeholder here`;
 }

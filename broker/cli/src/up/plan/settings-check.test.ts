@@ -37,8 +37,11 @@ test.each([
   ['out = "/in/"\npreset = "audio"', /^out is the watched folder/],
   ['task = "t"\nargs = { file = "{input}" }', /^args must name the file .*\{input\} is no placeholder/],
   ['task = "t"\nargs = { file = "{in}", to = "{out}" }', /^args has \{out\}, which needs out$/],
-  ['task = "t"\nout = "/out"\nargs = { file = "{in}", to = "{output}.xz" }', /^args must name the result .*\{output\}/],
-  ['task = "t"\nout = "/out"\nargs = { file = "{in}", to = "{OUT}" }', /^args must name the result .*\{OUT\}/],
+  [
+    'task = "t"\nout = "/out"\nargs = { file = "{in}", out = "{output}.xz" }',
+    /^args must name the result .*\{output\}/,
+  ],
+  ['task = "t"\nout = "/out"\nargs = { file = "{in}", out = "{dest}" }', /^args must name the result .*\{dest\}/],
   [`${ENCODE}\ngateway = "https://g.invalid/?a=1"`, /^gateway must be an address/],
   [`${ENCODE}\ngateway = "https://g.invalid"\norg = " "`, /^org needs the name/],
 ])('the check and the watch find the same fault in %j, and name no flag', async (keys, fault) => {
@@ -54,7 +57,9 @@ test.each([
   'out = "/in/done"\npreset = "audio"',
   'out = "/out"\ncommand = ["ffmpeg", "-i", "{in}", "-vf", "drawtext=text=%{pts}", "{out}.mkv"]',
   'task = "t"\nargs = { file = "{name}", pattern = "{id}.txt" }',
-  'task = "t"\nout = "/out"\nargs = { file = "{in}", pattern = "{title}.txt" }',
+  'task = "t"\nout = "/out"\nargs = { file = "{in}", pattern = "{outline}.txt" }',
+  'task = "t"\nout = "/out"\nargs = { file = "{in}", out = "{name}-{page}" }',
+  'task = "t"\nout = "/out"\nargs = { file = "{in}", out = "%{host}.txt" }',
   'task = "t"\nout = "/out"\nargs = { file = "{in}", to = "{out}", pattern = "{outline}" }',
   'task = "t"',
 ])('a watch with %j has no fault', async (keys) => {
