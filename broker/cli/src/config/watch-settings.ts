@@ -43,8 +43,8 @@ export function* watchFaults(watch: WatchSettings, named = asKey): Generator<Fau
   if (args?.includes('{out}') && out === undefined) yield ['args', `has {out}, which needs ${named('out')}`];
   const values = fieldsOf(JSON.parse(taskArgsOf(watch)));
   // The argument `out` names the result. With an unknown placeholder and no known one, all results would get one name.
-  const result = out === undefined ? '' : (textOf(values['out']) ?? '');
-  if (!/\{(?:in|out|name)\}/.test(result) && unknownIn(result) !== '')
+  const result = out === undefined || args?.includes('{out}') ? '' : (textOf(values['out']) ?? '');
+  if (!/\{(?:in|name)\}/.test(result) && unknownIn(result) !== '')
     yield ['args', `must name the result with {out}${unknownIn(result)}`];
   const missing = required.filter((name) => !Object.hasOwn(values, name));
   if (missing.length > 0) yield ['args', `must have "${missing.join('", "')}", which the task ${task} needs`];

@@ -60,7 +60,7 @@ test.each([
   'task = "t"\nout = "/out"\nargs = { file = "{in}", pattern = "{outline}.txt" }',
   'task = "t"\nout = "/out"\nargs = { file = "{in}", out = "{name}-{page}" }',
   'task = "t"\nout = "/out"\nargs = { file = "{in}", out = "%{host}.txt" }',
-  'task = "t"\nout = "/out"\nargs = { file = "{in}", to = "{out}", pattern = "{outline}" }',
+  'task = "t"\nout = "/out"\nargs = { file = "{in}", to = "{out}", out = "{title}.txt" }',
   'task = "t"',
 ])('a watch with %j has no fault', async (keys) => {
   expect(await checkParts(planOf(watch(keys)).parts)).toEqual([]);
