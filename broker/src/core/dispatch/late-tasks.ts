@@ -6,6 +6,7 @@
  * can evict the executor once it has started.
  */
 import { backoffMs } from '@reelhost/daemon/backoff';
+import { namesGpus } from '@reelhost/protocol/internal';
 import { processNeeds } from '../model/resident.js';
 import { blockingResidents, evictFor } from '../sharing/eviction.js';
 import { budgetAt } from '../sharing/hold-positions.js';
@@ -27,6 +28,8 @@ export function discoverLateTasks(core: Core): void {
     const needs = processNeeds(resident.name, rules.needs?.uses ?? {});
     const isHeld = core.policy.draining || isResidentPaused(core, resident);
     const isWanted = !isHeld && mayLoad(core, resident) && needsDiscovery(core, resident);
+    // No found card counts as free without current figures, and the job itself causes no query.
+    core.gpus.hasShutOutJob ||= isWanted && namesGpus(needs.uses);
     if (!isWanted || isAnyLoading(core) || budgetAt(core, null, needs).lack(needs) !== null) {
       resident.needsDiscoverySince = null;
       continue;
