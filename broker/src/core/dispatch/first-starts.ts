@@ -7,10 +7,11 @@
  * {@link BROKEN_TRY_EVERY_MS}. That limit is lifted while a due job has no executor, because the job may need this one.
  */
 
+import { GPU } from '@reelhost/protocol/internal';
 import type { Needs } from '../model/needs.js';
 import { processNeeds, type Resident } from '../model/resident.js';
 import { Budget } from '../sharing/budget.js';
-import { awaitsFirstQuery } from '../sharing/card-holders.js';
+import { awaitsFirstQuery, capacityFault } from '../sharing/card-holders.js';
 import { blockingResidents, evictFor } from '../sharing/eviction.js';
 import { budgetAt, dropPositions, lastPosition } from '../sharing/hold-positions.js';
 import { enclosingRuns } from '../sharing/nested-waits.js';
@@ -86,8 +87,16 @@ export function resourcesOfFirstStarts(core: Core): string[] {
   );
 }
 
+/** Why the found cards cannot hold this executor, or undefined. A host that has found none still waits for them. */
+export function sizeFault(core: Core, resident: Resident): string | undefined {
+  const hasCards = core.policy.findsCards && core.policy.units.has(GPU);
+  return hasCards ? capacityFault(core, rulesOf(core, resident).needs?.uses ?? {}) : undefined;
+}
+
 function wantsFirstStart(core: Core, resident: Resident): boolean {
   if (resident.record.registration !== null || isExecutorPaused(core, resident.name)) return false;
+  // A queued start keeps the queries going, which is worth it for an impossible size only while a job waits.
+  if (sizeFault(core, resident) !== undefined && !hasUnservedJob(core)) return false;
   const isHeld = core.policy.draining || isResidentPaused(core, resident);
   return !isHeld || hasUnservedWork(core);
 }

@@ -12,6 +12,7 @@ import { isExecutorPaused } from '../sharing/paused-executors.js';
 import { isBusy, rulesOf } from '../sharing/residents.js';
 import type { Core } from '../state.js';
 import { shownUnits } from './card-views.js';
+import { sizeFault } from './first-starts.js';
 
 const stateOf = ({ load, isActive }: Resident): string => (load !== null && isActive ? load.state : 'unloading');
 const describeResident = (resident: Resident): string => `executor ${resident.name} (${stateOf(resident)})`;
@@ -55,6 +56,9 @@ export function firstStartsText(core: Core): string {
   return [...residents, ...others]
     .map(({ name, isActive }) => {
       if (isExecutorPaused(core, name)) return `; ${name} is paused, and has not registered its tasks yet`;
+      const resident = core.residents.get(name);
+      const fault = resident === undefined || isActive ? undefined : sizeFault(core, resident);
+      if (fault !== undefined) return `; ${name} cannot load, because ${fault}`;
       return `; ${name} ${isActive ? 'is loading' : 'has not loaded yet'}`;
     })
     .join('');
