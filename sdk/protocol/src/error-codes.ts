@@ -110,7 +110,7 @@ export const BROKER_FAILURES = {
   deadlock: { retryable: false, meaning: 'the step could never start, or needs resources that its parent lacks' },
   no_resource: {
     retryable: false,
-    meaning: 'the job asks for GPUs that the host has turned out to lack; it never ran',
+    meaning: 'the job asks for GPUs that the host or its resident executor has turned out to lack; it never ran',
   },
   step_unfinished: {
     retryable: false,

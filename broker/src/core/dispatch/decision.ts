@@ -9,6 +9,7 @@ import type { Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import type { Lane } from '../model/ready-lanes.js';
 import type { Budget } from '../sharing/budget.js';
+import { residentCardFault } from '../sharing/card-holders.js';
 import type { Demand } from '../sharing/eviction.js';
 import type { Core } from '../state.js';
 import { ancestorsOf, loanFault } from '../steps/lending.js';
@@ -40,7 +41,7 @@ type Target = { readonly peer: Peer; readonly needs: Needs | null };
 
 export type Decision =
   | { readonly kind: 'holdBack' }
-  | { readonly kind: 'failStep'; readonly why: string }
+  | { readonly kind: 'failStep' | 'failJob'; readonly why: string }
   | { readonly kind: 'wait'; readonly placement: Placement }
   | ({ readonly kind: 'evict'; readonly demand: Demand } & Target)
   | ({ readonly kind: 'awaitSlot' | 'reserve' | 'withhold' } & Target)
@@ -51,7 +52,8 @@ export type Decision =
  * Decides what happens to the job at the head of a lane. The first rule that applies decides:
  *
  *  1. `holdBack`: a dependency runs again or is still stopping, or a service that the job needs is down.
- *  2. `failStep`: it is a step that needs more than its ancestors can ever leave it.
+ *  2. `failStep`: it is a step that needs more than its ancestors can ever leave it. `failJob`: all its executors are
+ *     resident, and loaded on cards that are too small for it.
  *  3. `wait`: no executor can take it now. placement.ts lists the blockers.
  *  4. `evict`: a resident executor must exit first.
  *  5. `withhold`: the executor of its task is starting for the first time.
@@ -71,6 +73,7 @@ export function decide(core: Core, round: Round, { lane, job }: Head): Decision 
   const placement = findPlacement(core, job, lane.route, round.budget, awaited && [awaited]);
   if (placement.blocker === 'loan')
     return { kind: 'failStep', why: loanFault(core, ancestorsOf(core, job), placement.needs) as string };
+  if (placement.blocker === 'card') return { kind: 'failJob', why: residentCardFault(core, placement.needs) as string };
   if (placement.blocker !== null) return { kind: 'wait', placement };
   const { peer, needs } = placement;
   const demand = evictionDemand(core, job, needs, round.budget);

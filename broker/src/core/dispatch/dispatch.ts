@@ -133,6 +133,9 @@ function applyDecision(core: Core, round: Round, { lane, job }: Head, decision: 
       // Failing the step may change the heads of other lanes, so it triggers another round.
       failStep(core, job, decision.why);
       return 'newRound';
+    case 'failJob':
+      applyTransition(core, job, { to: 'discarded', error: brokerError('no_resource', decision.why) });
+      return 'newRound';
     case 'wait':
       if (job.step !== null) checkDeadlockSoon(core);
       claim(core, round, job, decision.placement);

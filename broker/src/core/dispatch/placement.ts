@@ -16,7 +16,7 @@ import type { Needs } from '../model/needs.js';
 import type { Peer } from '../model/peer.js';
 import type { Route } from '../model/ready-lanes.js';
 import type { Budget } from '../sharing/budget.js';
-import { awaitsFirstQuery, capacityFault } from '../sharing/card-holders.js';
+import { awaitsFirstQuery, capacityFault, residentCardFault } from '../sharing/card-holders.js';
 import { freeSlots, takenQueueSlots } from '../sharing/coordinators.js';
 import { blockingResidents, type Demand } from '../sharing/eviction.js';
 import { activeWaitersOf, waitersOf, waitsForJobs } from '../sharing/nested-waits.js';
@@ -32,6 +32,7 @@ import { pausesOn } from './named-pauses.js';
 /**
  * The reasons why a job cannot start. A job with a later reason in this list is closer to starting.
  *
+ * - `card`: the resident executor is loaded on a card that is too small for the job
  * - `parent`: the executor of one of a step's ancestors is disconnected, so that ancestor may no longer run
  * - `loan`: a step needs resources that its ancestors cannot lend it (see `loanFault`)
  * - `capacity`: the host has fewer resources than the job needs, or does not know yet whether they are cards
@@ -39,6 +40,7 @@ import { pausesOn } from './named-pauses.js';
  */
 const BLOCKERS = [
   'executor',
+  'card',
   'parent',
   'loan',
   'stopping',
@@ -129,6 +131,7 @@ function ruleBlocker(
   const { queue, sessionId } = job.definition;
   if (needs !== null && (capacityFault(core, needs.uses) !== undefined || awaitsFirstQuery(core, needs.uses)))
     return 'capacity';
+  if (residentCardFault(core, needs) !== undefined) return 'card';
   // If a draining resident executor is not running, do not start it again, not even for a job of an open session.
   if (peer.rules.draining === true && core.residents.get(needs?.shared?.executor ?? '')?.isActive === false)
     return 'stopping';

@@ -109,6 +109,8 @@ function blockerView(core: Core, job: Job): WaitingView {
         message: fault === undefined ? UNANSWERED : `a change of the configuration: ${fault}`,
       };
     }
+    case 'card':
+      return { reason: 'resource', message: `a larger card than executor ${executor} holds` };
     case 'loan':
       return { reason: 'resource', message: 'resources that its parent does not hold' };
     case 'queue':

@@ -9,10 +9,10 @@ import {
   type ResourceUnits,
   withoutGpus,
 } from '@reelhost/protocol/internal';
-import { sharesOfCard } from '../model/gpus.js';
+import { type Card, sharesOfCard } from '../model/gpus.js';
 import { type Hold, NO_JOB } from '../model/hold.js';
 import type { JobDefinition } from '../model/job.js';
-import { countOf, mergeNeeds, type Needs, sharesOf } from '../model/needs.js';
+import { countOf, mergeNeeds, type Needs, ownCount, sharesOf } from '../model/needs.js';
 import type { Shares } from '../model/shares.js';
 import type { Core } from '../state.js';
 import { lenderOf, ownShares } from './units.js';
@@ -93,6 +93,20 @@ export function jobCapacityFault(core: Core, { task, needs }: JobDefinition): st
   const ofTask = core.policy.units.has(GPU) ? core.policy.tasks.get(task)?.needs : null;
   const all = mergeNeeds(needs, ofTask ?? null);
   return all === null ? undefined : capacityFault(core, all.uses);
+}
+
+/** Why no card of a loaded resident executor can hold this job, or undefined. Its process sees no other cards. */
+export function residentCardFault({ policy, gpus, residents }: Core, needs: Needs | null): string | undefined {
+  if (!policy.findsCards || needs?.shared === undefined || ownCount(needs, GPU_GIB) === 0) return undefined;
+  const resident = residents.get(needs.shared.executor);
+  if (resident?.isActive !== true) return undefined;
+  const gib = countOf(needs.uses, GPU_GIB);
+  const cards = [...sharesOf(resident.load?.units, GPU).keys()].map((index) => gpus.cards?.get(index));
+  const isSmall = (card: Card | undefined): card is Card => card?.totalMib != null && sharesOfCard(card) < gib;
+  if (cards.length === 0 || !cards.every(isSmall)) return undefined;
+  const held = cards.map((card) => `GPU ${card.index}, which has ${sharesOfCard(card)} GiB`).join(', and ');
+  const fix = `set ${GPU_GIB} = ${gib} in the executor's uses`;
+  return `it uses ${gib} GiB of one card, but executor ${resident.name} runs on ${held}; ${fix}`;
 }
 
 /** Whether work must wait for the first query, which decides whether the units of a declared `gpu` are cards. */
