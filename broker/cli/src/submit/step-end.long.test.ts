@@ -202,12 +202,13 @@ describe.runIf(requires('bubblewrap')).concurrent('a script in a PID namespace o
   });
 
   test("may kill a step's command, and run a fallback", async ({ owner }) => {
-    const script = `${IN_BACKGROUND}; ${gate('pid')}; kill -9 $command; echo fallback >out; ${gate('end')}`;
-    const id = await submit(owner, enclosed(owner, script));
-    await sees(owner, 'out');
-    await eventually(async () => expect((await owner.inspect(id)).steps).toBeUndefined());
+    const script = `${IN_BACKGROUND}; ${gate('late')}; kill -9 $command; echo fallback >out; ${gate('end')}`;
+    const { id, gone } = await start(owner, enclosed(owner, script));
+    owner.write('late');
+    await gone();
     for (const name of ['go', 'end']) owner.write(name);
     await expectDone(owner, id, 'fallback');
+    expect(has(owner, 'saving')).toBe(false);
   });
 });
 
@@ -269,7 +270,7 @@ describe.concurrent('a script that is being ended', () => {
   test("by a forced restart may kill its step's command, and the step still saves", async ({ owner }) => {
     const { id } = await start(owner, `trap 'kill -9 $command; sleep 1' TERM; ${IN_BACKGROUND}; wait`);
     await owner.ok('restart', 'task script', '--now');
-    await owner.ended(id);
+    await Promise.all([owner.ended(id), sees(owner, 'saving')]);
     owner.write('go');
     await eventually(() => expect(read(owner, 'out')).toBe('saved'));
   });
