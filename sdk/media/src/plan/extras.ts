@@ -13,6 +13,8 @@ const IMAGES: ReadonlyMap<string | undefined, { extension: string; type: string 
   ['mjpeg', { extension: 'jpg', type: 'image/jpeg' }],
   ['png', { extension: 'png', type: 'image/png' }],
 ]);
+/** Newer releases write a frame's EXIF data, side data of type 31, into a PNG. The filter has no name for that type. */
+const WITHOUT_EXIF = 'sidedata=mode=delete:type=31';
 
 /** Returns the subtitles, cover art and attachments to keep with `-map`, in the order that muxers need. */
 export function planExtras(streams: readonly Stream[], { keeps }: Preset, container: Container): Track[] {
@@ -21,8 +23,15 @@ export function planExtras(streams: readonly Stream[], { keeps }: Preset, contai
   const attachments = keeps.includes('attachments') && container === 'matroska' ? tracksOf(streams, 'attachment') : [];
   return [
     ...subtitles.flatMap((source) => subtitle(source, container) ?? []),
-    ...[...covers, ...attachments].map(copied),
+    ...covers.map((cover) => (cover.location === undefined ? copied(cover) : withoutMetadata(cover))),
+    ...attachments.map(copied),
   ];
+}
+
+/** Encodes cover art anew in its own format and at the best quality, because ffmpeg cannot copy it without its metadata. */
+function withoutMetadata(source: Stream): Track {
+  const codec = source.codec_name ?? '';
+  return { source, codec, options: { c: codec, q: '1', filter: WITHOUT_EXIF }, notices: [] };
 }
 
 /** The cover art that both MP4 and Matroska can hold. */

@@ -35,7 +35,8 @@ export function planMetadata({ format, streams }: Probe, tracks: readonly Track[
     ...cleared((song ?? format).tags, LOCATION, ''),
     ...tracks.flatMap(({ source }, at) => cleared(source.tags, LOCATION, `:s:${at}`)),
   ];
-  const notices = removed.length === 0 ? [] : [{ code: 'location_removed', message: 'the location is removed' }];
+  const hasLocation = removed.length > 0 || tracks.some(({ source }) => source.location === 'found');
+  const notices = hasLocation ? [{ code: 'location_removed', message: 'the location is removed' }] : [];
   return { options: [...options, ...removed], notices };
 }
 

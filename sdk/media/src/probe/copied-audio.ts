@@ -1,12 +1,13 @@
 /**
- * Finds the audio tracks that would play wrongly if they were copied without re-encoding. This can read the whole file,
- * so it is done only for presets that copy audio.
+ * Finds the tracks that must not be copied without re-encoding: audio that would play wrongly, and cover art with a
+ * location that is to be removed. This can read the whole file, so it is done only for presets that copy such tracks.
  */
 import { fileArgument } from '../file-argument.js';
 import { PRESETS } from '../presets.js';
+import { withCoverLocation } from './cover-location.js';
 import { type Ffprobe, packetsOf } from './probe.js';
 import { demuxerOf, type Probe } from './result.js';
-import { isDecodable, numberOf, type Stream } from './streams.js';
+import { isCover, isDecodable, numberOf, type Stream } from './streams.js';
 
 interface Programs {
   readonly ffprobe: Ffprobe;
@@ -21,13 +22,16 @@ interface Programs {
 const SHOW_FORMATS = "aselect='eq(n,0)',ashowinfo";
 const FORMAT = /\bfmt:\w{1,8} channels:(\d{1,2}) chlayout:.{1,200}? rate:(\d{1,6}) /g;
 
-/** Adds to the result of `probeMedia` what this preset must know to decide whether it can copy each audio track. */
+/** Adds to the result of `probeMedia` what this preset must know to decide whether it can copy each track. */
 export async function probeCopiedAudio(file: string, probe: Probe, preset: string, programs: Programs): Promise<Probe> {
-  if (PRESETS.find(({ name }) => name === preset)?.audio.mode !== 'lossless') return probe;
+  const { audio, keeps } = PRESETS.find(({ name }) => name === preset) ?? {};
+  const cleansCovers = keeps?.includes('cover') === true && !keeps.includes('location');
   const streams: Stream[] = [];
   for (const stream of probe.streams) {
-    const hasAudio = stream.codec_type === 'audio' && !stream.isEmpty;
-    streams.push(hasAudio ? await examine(file, demuxerOf(probe), stream, programs) : stream);
+    const copiesAudio = audio?.mode === 'lossless' && stream.codec_type === 'audio' && !stream.isEmpty;
+    if (copiesAudio) streams.push(await examine(file, demuxerOf(probe), stream, programs));
+    else if (cleansCovers && isCover(stream)) streams.push(await withCoverLocation(file, stream, programs.ffprobe));
+    else streams.push(stream);
   }
   return { ...probe, streams };
 }

@@ -114,7 +114,7 @@ function withoutUnknownDurations(probe: Probe): Probe {
 }
 
 /** The digits of ffprobe's hex dump, without its offsets and text. */
-function hexOf(dump: string): string {
+export function hexOf(dump: string): string {
   return dump
     .split('\n')
     .map((line) => line.slice(10, 50).replaceAll(' ', ''))
@@ -139,7 +139,7 @@ function lastInterval(probe: Probe, video: Stream): string | undefined {
   return lengthSec > 0 ? `${Math.max(0, endSec - SAMPLED_END_SEC).toFixed(3)}%` : undefined;
 }
 
-function select({ index }: Stream, interval: string): string[] {
+export function select({ index }: Stream, interval: string): string[] {
   return ['-select_streams', `${index}`, '-read_intervals', interval];
 }
 

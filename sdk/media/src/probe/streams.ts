@@ -43,6 +43,8 @@ export interface Stream {
   readonly lastSec?: number;
   /** How much audio an edit list hides at the start. */
   readonly hiddenSec?: number;
+  /** Whether cover art says where it was taken. It is read only for a preset that removes the location. */
+  readonly location?: 'found' | 'possible';
   /**
    * Set only if the audio's channel count or sample rate changes within the track. It holds the highest value of each,
    * and whether the sample rate changes.
