@@ -61,6 +61,25 @@ describe.runIf(requires('root', 'program:unshare'))('a new output folder', { tim
     expect(err).toContain('which /etc/fstab lists');
   });
 
+  test.each([
+    ['nas', 'nas'],
+    ['shortcut', 'nas'],
+    ['real', 'real'],
+  ])('is refused for a watch if %s is the mount point itself', async (out, point) => {
+    const { code, err } = await reelhost('watch', 'in', '--out', out, '--preset', 'small-720p', '--once');
+    expect([code, readdirSync(at(point))]).toEqual([2, []]);
+    expect(err).toContain(`nothing is mounted on ${at(point)}, which /etc/fstab lists`);
+  });
+
+  test.each([
+    ['a mounted disk', 'mounted', 'disk'],
+    ['a mount point that holds a file', 'used', 'used'],
+  ])('is not needed by a watch into %s', async (_, out, folder) => {
+    const flags = ['--preset', 'small-720p', '--once', '--settle', '100ms'];
+    expect(await reelhost('watch', 'in', '--out', out, ...flags)).toMatchObject({ code: 0 });
+    expect(readdirSync(at(folder))).toContain('a.mp4');
+  });
+
   test.runIf(requires('bubblewrap'))('is refused for a task in a sandbox', async () => {
     const copy = (out: string) => reelhost('submit', 'copy', 'file=in/a.mp4', `out=${out}`, '--wait');
     expect(await copy('mounted/copies/a')).toMatchObject({ code: 0 });

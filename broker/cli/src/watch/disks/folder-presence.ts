@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { makeFolder } from '@reelhost/daemon/fs/durable-names';
-import { unmountedReason } from '@reelhost/daemon/platform/mount-points';
+import { unmountedOutReason } from '@reelhost/daemon/platform/mount-points';
 import { expandHome, isFolder, type PathOptions } from '../../config/paths.js';
 import { formerFolderOf } from '../records/former-records.js';
 import { stateFolderOf } from '../records/watch-state.js';
@@ -55,7 +55,7 @@ export class FolderPresence {
     const isRetired = this.#waitsForMount && unmounted !== undefined;
     this.#waitsForMount = unmounted?.isEmpty === true;
     if (unmounted?.isEmpty === true) return { which: 'out', reason: unmountedText(unmounted.path, out) };
-    const reason = wasThere ? undefined : unmountedReason(out);
+    const reason = unmountedOutReason(out);
     if (reason !== undefined) return { which: 'out', reason };
     try {
       if (!wasThere && (create !== undefined || isRetired)) makeLastFolder(create ?? out);
