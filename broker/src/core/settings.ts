@@ -106,7 +106,7 @@ export const LIMITS = {
   recentJobs: row('count', 256, 0, 1_000_000, 'read from disk', 'finished jobs in memory'),
   recentBytes: row('bytes', 32 * MIB, 0, 16 * GIB, 'read from disk', 'their arguments and results in memory'),
   residentArgsBytes: row('bytes', 64 * MIB, 0, 16 * GIB, 'read from disk', 'arguments of waiting jobs in memory'),
-  retainHours: row('hours', 168, 1, 87_600, '`not_found`', 'hours to keep finished jobs'),
+  retainHours: row('hours', 720, 1, 87_600, '`not_found`', 'hours to keep finished jobs'),
   retainJobs: row('count', 200_000, 0, 100_000_000, '`not_found`', 'finished jobs that are kept'),
   retainMib: row(
     'MiB',
