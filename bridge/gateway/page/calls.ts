@@ -45,6 +45,14 @@ export async function checkLogin(): Promise<Refused | undefined> {
   );
 }
 
+const LOGGED_OUT = 'loggedout';
+
+/** Calls `listener` whenever a request finds that the login has ended. Returns a function that unsubscribes. */
+export function onLoggedOut(listener: () => void): () => void {
+  addEventListener(LOGGED_OUT, listener);
+  return () => removeEventListener(LOGGED_OUT, listener);
+}
+
 async function call(path: string, init: RequestInit = {}): Promise<Response> {
   const signal = AbortSignal.timeout(SILENT_MS);
   const response = await fetch(`page/${path}`, { ...init, signal }).catch(({ name }: Error) => {
@@ -52,6 +60,7 @@ async function call(path: string, init: RequestInit = {}): Promise<Response> {
   });
   if (response.ok) return response;
   const { message, error } = (await response.json().catch(() => ({}))) as { message?: string; error?: string };
+  if (error === 'logged_out') dispatchEvent(new Event(LOGGED_OUT));
   throw new Refused(response.status, message ?? `the reply has the status ${response.status}`, error);
 }
 
@@ -62,7 +71,6 @@ async function call(path: string, init: RequestInit = {}): Promise<Response> {
 export interface Listener {
   readonly news: (change: Partial<Seen>) => void;
   readonly lost: (since: number) => void;
-  readonly loggedOut: () => void;
 }
 
 const AGAIN_MS = 2_000;
@@ -70,7 +78,7 @@ const AGAIN_MS = 2_000;
 const SILENT_MS = 30_000;
 
 /** Subscribes to the fleet's live updates, and returns a function that ends the subscription. */
-export function follow(find: string, most: number, { news, lost, loggedOut }: Listener): () => void {
+export function follow(find: string, most: number, { news, lost }: Listener): () => void {
   let source: EventSource | undefined;
   let timer: ReturnType<typeof setTimeout> | undefined;
   let isOver = false;
@@ -89,7 +97,7 @@ export function follow(find: string, most: number, { news, lost, loggedOut }: Li
     };
     source.addEventListener('over', () => {
       source?.close();
-      loggedOut();
+      dispatchEvent(new Event(LOGGED_OUT));
     });
     source.onerror = again;
   };
@@ -98,7 +106,6 @@ export function follow(find: string, most: number, { news, lost, loggedOut }: Li
     // Check the login, because `EventSource` does not report why it failed.
     const error = await checkLogin();
     if (isOver) return;
-    if (error?.status === 401) return loggedOut();
     if (error?.code === 'database_unavailable') {
       heardAt = Date.now();
       news({ trouble: DATABASE_TROUBLE });

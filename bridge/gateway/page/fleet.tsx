@@ -2,7 +2,7 @@
 import { type JSX, render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { IsDown } from './action.ts';
-import { checkLogin, follow, type Seen } from './calls.ts';
+import { checkLogin, follow, onLoggedOut, type Seen } from './calls.ts';
 import { WithCancel } from './cancel.tsx';
 import './fleet.css';
 import { WithJobDetails } from './job-details.tsx';
@@ -29,6 +29,7 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
     const timer = setInterval(() => setNow(Date.now()), 1_000);
     return () => clearInterval(timer);
   }, []);
+  useEffect(() => onLoggedOut(loggedOut), []);
   useEffect(() => {
     let stop = (): void => undefined;
     const timer = setTimeout(
@@ -40,7 +41,6 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
             setLostAt(undefined);
           },
           lost: (since) => setLostAt((before) => before ?? since),
-          loggedOut,
         });
       },
       find === '' ? 0 : TYPING_MS,
@@ -129,4 +129,13 @@ function App(): JSX.Element | null {
   return isOpen ? <Page loggedOut={loggedOut} /> : <Login done={() => setOpen(true)} linkProblem={linkProblem} />;
 }
 
+/**
+ * Drops the second click of a double click. The first one may have put another button under the pointer, such as Resume
+ * in place of Pause, or a dialog's confirmation. Only Newer and Older are meant to be clicked in quick succession.
+ */
+function dropRepeatedClick(event: MouseEvent): void {
+  if (event.detail > 1 && (event.target as Element).closest('nav') === null) event.stopPropagation();
+}
+
+addEventListener('click', dropRepeatedClick, { capture: true });
 render(<App />, document.body);

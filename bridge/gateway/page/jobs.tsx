@@ -22,6 +22,7 @@ export function Jobs({ find, now }: { find: string; now: number }): JSX.Element 
   const [filter, setFilter] = useState('All');
   const query = String(new URLSearchParams({ find, state: filter === 'All' ? '' : filter.toLowerCase() }));
   const [paged, setPaged] = useState({ query, cursors: [] as string[] });
+  if (paged.query !== query) setPaged({ query, cursors: [] });
   const cursors = paged.query === query ? paged.cursors : [];
   const cursor = cursors.at(-1) ?? '';
   const { value, problem } = usePolled(`${query} ${cursor}`, () => loadPage(query, cursor));

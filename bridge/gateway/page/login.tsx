@@ -35,13 +35,12 @@ export function Login({ done, linkProblem }: { done: () => void; linkProblem: st
 }
 
 export function LogOut({ done }: { done: () => void }): JSX.Element {
-  const { problem, run } = useAction('Log out');
-  const send = (): Promise<void> =>
-    change('POST', 'logout').then(done, (error: Refused) => (error.status === 401 ? done() : Promise.reject(error)));
+  const { isBusy, problem, run } = useAction('Log out');
+  const send = (): Promise<void> => change('POST', 'logout').then(done);
   return (
     <>
-      <button type="button" class="quiet" onClick={() => run(send)}>
-        Log out
+      <button type="button" class="quiet" aria-disabled={isBusy} onClick={() => run(send)}>
+        {isBusy ? 'Logging out …' : 'Log out'}
       </button>
       <span role="alert" class="bad">
         {problem}
