@@ -215,13 +215,14 @@ export class Engine {
     const { signal, onEvent, startWithinSec, stalledAfterSec = 3_600, requires = {}, avoidRunners } = options;
     const name = options.name === undefined ? undefined : oneLine(options.name);
     const orgId = this.#orgId ?? DEFAULT_ORG;
-    const { title, openJobs } = localJobIn(options);
+    const { title, jobKey, openJobs } = localJobIn(options);
     return {
       api: this.#api,
       order: {
         ...job,
         name,
         ...(title !== undefined && { title: oneLine(title) }),
+        ...(jobKey !== undefined && { jobKey }),
         orgId,
         target,
         timeoutSec,

@@ -193,7 +193,9 @@ export class FleetChunkRunner implements PipelineRunner {
       return log;
     };
     const name = `chunk ${chunk.index + 1} of ${plan.chunks.length}${isSecondCopy ? ', second copy' : ''}`;
-    return await this.#group.run(name, work, { ...this.#demand(avoid), signal, onEvent });
+    // All chunks have their encode's job key, so only the step tells the gateway which are attempts of the same work.
+    const stepId = `chunk-${chunk.index + 1}${isSecondCopy ? '-copy' : ''}`;
+    return await this.#group.run(name, work, { ...this.#demand(avoid), stepId, signal, onEvent });
   }
 
   #demand(avoid: readonly string[]): WorkOptions {

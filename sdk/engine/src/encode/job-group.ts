@@ -132,8 +132,8 @@ export class JobGroup {
     const title = (this.options.name ?? this.title).slice(0, MAX_TITLE_LENGTH);
     const withPart = (text: string): string =>
       part === undefined ? text : `${text.slice(0, MAX_TITLE_LENGTH)} / ${part}`;
-    const { title: typed, openJobs } = this.#localJob;
-    const names = { name: withPart(title), [LOCAL_JOB]: { title: typed && withPart(typed), openJobs } };
+    const { title: typed } = this.#localJob;
+    const names = { name: withPart(title), [LOCAL_JOB]: { ...this.#localJob, title: typed && withPart(typed) } };
     const onEvent = (event: SessionEvent): void => {
       own.onEvent?.(event);
       this.#wasInterrupted ||= event.type === 'lost';

@@ -25,6 +25,8 @@ export interface JobOrder {
   readonly name?: string | undefined;
   /** Replaces `name` in the gateway's lists, and does not reach a runner. */
   readonly title?: string | undefined;
+  /** Links the attempts of one local job, and does not reach a runner. */
+  readonly jobKey?: string | undefined;
   readonly priority?: number;
   readonly abandonAfterSec?: number | undefined;
   readonly avoidRunners?: readonly string[];

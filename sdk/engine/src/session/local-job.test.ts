@@ -63,3 +63,30 @@ test('the wait for the broker ends with the job, and a refusal leaves no list', 
   await send(await start(1, 'not_found'));
   expect(readdirSync(folder)).toEqual([]);
 });
+
+test("a job's key stays the same until its owner retries it, and differs from that of every other job", async () => {
+  const keyOf = async (jobId, views) => {
+    const job = { jobId, signal: new AbortController().signal };
+    return localJobIn(
+      await localJob(
+        job,
+        async (id) => views[id] ?? {},
+        () => folder,
+      ),
+    ).jobKey;
+  };
+  const root = { max_attempts: 3, created_at: 1 };
+  const step = (name) => ({ root: 'a', step_path: [name], created_at: Math.random() });
+  const keys = [
+    await keyOf('a', { a: root }),
+    await keyOf('b', { b: root }),
+    await keyOf('a', { a: { ...root, max_attempts: 4 } }),
+    await keyOf('a', { a: { ...root, created_at: 2 } }),
+    await keyOf('s', { a: root, s: step('one') }),
+    await keyOf('s', { a: root, s: step('two') }),
+  ];
+  expect(new Set(keys).size).toBe(keys.length);
+  expect(await keyOf('a', { a: { ...root, attempt: 2 } })).toBe(keys[0]);
+  expect(await keyOf('another id', { a: root, 'another id': step('one') })).toBe(keys[4]);
+  expect(await keyOf('unknown', {})).toBeUndefined();
+});

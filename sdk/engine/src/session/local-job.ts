@@ -11,6 +11,8 @@ export const LOCAL_JOB: unique symbol = Symbol.for('reelhost.engine.localJob');
 export interface LocalJob {
   /** The name for the gateway's operator. Runners do not get it. */
   readonly title?: string | undefined;
+  /** Links the job's attempts at the gateway. It changes only if the job's owner retries it. Runners do not get it. */
+  readonly jobKey?: string | undefined;
   readonly openJobs: OpenJobs;
 }
 
@@ -19,6 +21,7 @@ export interface LocalJobView {
   readonly name?: string | undefined;
   readonly named?: boolean | undefined;
   readonly max_attempts?: number | undefined;
+  readonly created_at?: number | undefined;
   readonly root?: string | undefined;
   readonly step_path?: readonly string[] | undefined;
 }
@@ -55,10 +58,12 @@ export async function localJob(
   const key = root === undefined ? id : hashOf([root, path]);
   const folder = folderOf(root ?? id);
   // `reelhost retry` raises `max_attempts`, and an automatic retry does not.
-  const { max_attempts: round } = root === undefined ? view : await viewOf(root);
+  const { max_attempts: round, created_at: createdAt } = root === undefined ? view : await viewOf(root);
   const file = folder && join(folder, `gateway-jobs-${key}`);
   const openJobs = round === undefined ? new OpenJobs() : new OpenJobs(file, round, checkFolder);
-  return { [LOCAL_JOB]: { title: view.named === true ? view.name : undefined, openJobs } };
+  // A submitter can choose a job's id, so the id alone may recur on another host that has the same token.
+  const jobKey = round === undefined ? undefined : hashOf([key, createdAt, round]);
+  return { [LOCAL_JOB]: { title: view.named === true ? view.name : undefined, jobKey, openJobs } };
 }
 
 export function localJobIn(options: object): LocalJob {

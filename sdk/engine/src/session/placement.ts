@@ -287,7 +287,8 @@ export class Placement {
       this.#requested = this.#history.orders === 1 ? purpose : `${purpose}#${this.#history.orders}`;
       const { id, isNew, ended } = await openJobs.create(api, this.#order, this.#requested, retryOptions);
       this.#requested = undefined;
-      // Unless the work can be restarted, a job that has already ended comes from a request whose reply was lost.
+      // Unless the work can be restarted, a job that has already ended comes from a request whose reply was lost, or
+      // the operator has cancelled an earlier attempt.
       if (ended !== undefined && !this.#log.isResumable && isCancelledByCaller(ended)) throw operatorCancel();
       if (ended !== undefined) continue;
       this.#job = { id, release: keepalive.hold(id, abandonAfterSec) };
