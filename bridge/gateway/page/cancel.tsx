@@ -10,9 +10,14 @@ import { read } from './calls.ts';
 import { membershipOf } from './groups.ts';
 import { type Named, titleOf } from './job-details.tsx';
 
-type Job = JobSummary & { readonly stepId: string };
+/** `alsoCancelled` is present if the job has a key, by which the gateway cancels its other attempts. */
+type Job = JobSummary & { readonly stepId: string; readonly alsoCancelled?: readonly string[] };
 /** `list` gets the keyboard's focus if the button has gone when the dialog closes. */
 type Request = { readonly job: Named; readonly list: HTMLElement | null };
+
+const NOTHING = 'Nothing was cancelled: the job had already ended, and no other job continues its work now.';
+const NOT_YET =
+  'This attempt had already ended, and no other is waiting or running. If the sender tries the job again by itself, that attempt is cancelled.';
 
 const Confirm = createContext<(request: Request) => void>(() => undefined);
 
@@ -49,13 +54,14 @@ function CancelDialog({ job, closed }: { job: Named; closed: () => void }): JSX.
   const dialog = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => dialog.current?.showModal(), []);
   const { isBusy, problem, run } = useAction('Cancel');
-  const [isLate, setLate] = useState(false);
+  const [notice, setNotice] = useState('');
   const group = membershipOf(job);
   const others = group === undefined ? 'its later attempt' : `the unfinished parts of "${group.title}"`;
   const send = async (): Promise<void> => {
-    setLate(false);
-    if (await cancelWork(job)) dialog.current?.close();
-    else setLate(true);
+    setNotice('');
+    const late = await cancelWork(job);
+    if (late === '') dialog.current?.close();
+    else setNotice(late);
   };
   return (
     <dialog ref={dialog} aria-label="Cancel" onClose={closed}>
@@ -66,12 +72,10 @@ function CancelDialog({ job, closed }: { job: Named; closed: () => void }): JSX.
         meanwhile, you cancel {others} instead. This cannot be undone.
       </p>
       <p role="alert" class="bad">
-        {isLate
-          ? 'Nothing was cancelled: the job had already ended, and no other job continues its work now.'
-          : problem}
+        {notice || problem}
       </p>
       <button type="button" onClick={() => dialog.current?.close()}>
-        {isLate ? 'Close' : 'Keep it'}
+        {notice === '' ? 'Keep it' : 'Close'}
       </button>{' '}
       <button type="button" class="danger" aria-disabled={isBusy} onClick={() => run(send)}>
         Cancel
@@ -80,10 +84,11 @@ function CancelDialog({ job, closed }: { job: Named; closed: () => void }): JSX.
   );
 }
 
-/** Cancels a job, or else the jobs that continue its work. Returns whether it has cancelled any. */
-async function cancelWork({ id }: Named): Promise<boolean> {
+/** Cancels a job, or else the jobs that continue its work. Returns a notice if it has found none to cancel. */
+async function cancelWork({ id }: Named): Promise<string> {
   const job = await cancel(id);
-  if (isOperators(job)) return true;
+  if (isOperators(job)) return '';
+  if (job.alsoCancelled !== undefined) return job.alsoCancelled.length > 0 ? '' : NOT_YET;
   const { key } = membershipOf(job) ?? {};
   const { executionId } = job;
   const filter = key === undefined ? { executionId } : { find: executionId.slice(0, executionId.lastIndexOf(':') + 1) };
@@ -97,7 +102,7 @@ async function cancelWork({ id }: Named): Promise<boolean> {
     }
     cursor = page.next;
   }
-  return isDone;
+  return isDone ? '' : NOTHING;
 }
 
 const cancel = (id: string): Promise<Job> => read(`jobs/${encodeURIComponent(id)}?by=operator`, 'DELETE');

@@ -1,6 +1,6 @@
 /** Formats times, counts, states and advice for the dashboard. */
 import type { Doing, Failure, Machine } from '../src/core/fleet.ts';
-import type { JobSummary } from '../src/core/history.ts';
+import type { JobSummary, Sequel } from '../src/core/history.ts';
 
 const UNITS: readonly (readonly [seconds: number, name: string])[] = [
   [86_400, 'd'],
@@ -62,8 +62,6 @@ export function stateOf({ state, cancel, finishedAt, error }: JobSummary): strin
   return state === 'Queued' ? 'waiting' : state === 'Assigned' ? 'starting' : state.toLowerCase();
 }
 
-const GONE_ON = 'The job has gone on elsewhere, in a later attempt.';
-
 const CANCEL_CAUSES: Readonly<Record<string, string>> = {
   cancelled: '',
   abandoned: 'abandoned by its engine client',
@@ -82,8 +80,9 @@ export function reasonOf({ error, waiting, cancel }: JobSummary): string {
   return waiting?.message ?? CANCEL_CAUSES[why] ?? why;
 }
 
-export function sequelOf({ hasLaterAttempt }: { readonly hasLaterAttempt: boolean }): string {
-  return hasLaterAttempt ? GONE_ON : '';
+export function sequelOf({ hasLaterAttempt, hasGoneElsewhere }: Sequel): string {
+  if (hasGoneElsewhere) return 'The job has gone on elsewhere, in a later attempt.';
+  return hasLaterAttempt ? 'The job has a later attempt.' : '';
 }
 
 /** The codes that name a fault in the input or the arguments. The class `input` does not, because it is the default. */

@@ -3,6 +3,7 @@
  * snapshot, which {@link viewOf} filters and truncates for each request, so that responses stay small.
  */
 import type { Cause } from './causes.js';
+import type { Sequel } from './history.js';
 import type { Quarantine } from './quarantine.js';
 import type { Candidate } from './waiting.js';
 
@@ -114,8 +115,8 @@ export interface Work extends Doing {
   readonly detail: string | null;
 }
 
-/** A job that failed or whose runner was lost, or a failed op of a job. */
-export interface Failure {
+/** A job that failed, timed out or lost its runner, or a failed op of a job. */
+export interface Failure extends Sequel {
   readonly jobId: string;
   readonly name: string | null;
   /** Absent for a job of the operator. */
@@ -135,8 +136,6 @@ export interface Failure {
   readonly message: string;
   /** False for a failed op with which its job has not ended. */
   readonly endedJob: boolean;
-  /** Whether a newer job has the same execution id and step id. */
-  readonly hasLaterAttempt: boolean;
   /** The runner's current quarantine for the job's task, or null. */
   readonly taskQuarantine?: Quarantine<string> | null;
 }

@@ -16,7 +16,17 @@ export const STATE_FILTERS: ReadonlyMap<string, readonly JobState[]> = new Map<s
 export const CANCELLERS = ['operator', 'sender', 'timeout'] as const;
 export type Canceller = (typeof CANCELLERS)[number];
 
-export interface JobSummary {
+/** What has become of an attempt's work. */
+export interface Sequel {
+  /** Whether a newer job is another attempt at this job's work. */
+  readonly hasLaterAttempt: boolean;
+  /** Whether the newest attempt is on another runner than this one was. */
+  readonly hasGoneElsewhere: boolean;
+}
+
+export const NO_SEQUEL: Sequel = { hasLaterAttempt: false, hasGoneElsewhere: false };
+
+export interface JobSummary extends Sequel {
   readonly id: string;
   readonly name: string | null;
   /** Absent for a job of the operator. */
@@ -36,8 +46,6 @@ export interface JobSummary {
   readonly cancel: { readonly reason: string; readonly why: string | null; readonly by?: Canceller } | null;
   readonly error: { readonly code: string; readonly message: string; readonly op?: string } | null;
   readonly waiting: Waiting | null;
-  /** Whether the job has failed or was cancelled, and a newer job has the same execution id and step id. */
-  readonly hasLaterAttempt: boolean;
 }
 
 /** The number of jobs that match a filter. Unless it `isExact`, the count has stopped early and there may be more. */

@@ -3,6 +3,7 @@ import { type Capabilities, compareVersions, isJsonObject } from '@reelhost/reel
 import { type Fault, faultOf } from '@reelhost/reelbolt-protocol/faults';
 import { causesOf } from '../core/causes.js';
 import { type Failure, type Machine, type MachineState, type Snapshot, short, type Work } from '../core/fleet.js';
+import { NO_SEQUEL, type Sequel } from '../core/history.js';
 import { DAY_MS } from '../core/limits.js';
 import { type Quarantine, slotLimitOf } from '../core/quarantine.js';
 import { runnerIdOf as idOf } from '../core/routing.js';
@@ -22,14 +23,16 @@ const NAME_LENGTH = 80;
 const TEXT_LENGTH = 300;
 const MOST_LABELS = 16;
 const MOST_TASKS = 64;
+/** Stands for the failure of a job that has timed out, which is stored as a cancel. */
+const TIMEOUT = { class: 'input', code: 'timeout', message: 'it reached its time limit', op: null };
 
 /** What a snapshot is made of. `live`: the runners of all gateways that answered. */
 export interface Sources {
   readonly rows: Awaited<ReturnType<FleetTable['read']>>;
   readonly live: readonly RunnerView[];
   readonly failedOps: readonly (FailedOp & { readonly fault?: Fault })[];
-  /** The ids of the jobs that have a later attempt. */
-  readonly continued: ReadonlySet<string>;
+  /** By the ids of the jobs that have a later attempt. */
+  readonly sequels: ReadonlyMap<string, Sequel>;
   readonly quarantines?: ReadonlyMap<string, Quarantine>;
   readonly taskQuarantines?: TaskQuarantines;
   readonly minAgentVersion: string | undefined;
@@ -37,7 +40,7 @@ export interface Sources {
 }
 
 /** What the stored failure itself says. */
-type Recorded = Omit<Failure, 'hasLaterAttempt' | 'taskQuarantine'>;
+type Recorded = Omit<Failure, keyof Sequel | 'taskQuarantine'>;
 
 /** A runner's row in the snapshot, and the facts that explain why jobs wait. */
 interface Known {
@@ -73,7 +76,7 @@ export function snapshotOf(sources: Sources): Snapshot {
     const quarantine = failure.task == null ? undefined : ofTasks?.get(TASK_OP_PREFIX + failure.task);
     return {
       ...failure,
-      hasLaterAttempt: sources.continued.has(failure.jobId),
+      ...(sources.sequels.get(failure.jobId) ?? NO_SEQUEL),
       taskQuarantine: quarantineView(quarantine),
     };
   };
@@ -211,7 +214,7 @@ function stateOf({ isLost, cancelDeadline, state }: HeldRow): Work['state'] {
 
 function failureOf(row: FailedRow, machine: string | null): Recorded {
   const { id: jobId, jobType, orgId, executionId, finishedAt } = row;
-  const { class: reason, code, message, op } = objectOf(row.failure);
+  const { class: reason, code, message, op } = row.state === 'Cancelled' ? TIMEOUT : objectOf(row.failure);
   return {
     jobId,
     name: row.name ?? null,

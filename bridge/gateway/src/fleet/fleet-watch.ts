@@ -78,13 +78,13 @@ export class FleetWatch {
     live.sort((a, b) => Date.parse(a.connectedAt ?? '') - Date.parse(b.connectedAt ?? ''));
     const jobs = failedOps.map(({ jobId }) => jobId);
     const rows = await store.fleet.read(now, jobs);
-    const continued = await store.history.withLaterAttempt([...jobs, ...rows.failed.map(({ id }) => id)]);
+    const sequels = await store.attempts.sequels([...jobs, ...rows.failed.map(({ id }) => id)]);
     const { quarantines, taskQuarantines } = health;
     return snapshotOf({
       rows,
       live,
       failedOps,
-      continued,
+      sequels,
       quarantines,
       taskQuarantines,
       minAgentVersion: limits.minAgentVersion,

@@ -15,6 +15,7 @@ import type { Assigner } from '../jobs/assigner.js';
 import { jobRequestOf, laneAt, requireSendable, textOf, UNSTORABLE } from '../jobs/job-requests.js';
 import type { JobWatch } from '../jobs/job-watch.js';
 import type { CancelRequest, JobsInHand } from '../jobs/jobs-in-hand.js';
+import { cancelOtherAttempts, followCancelledKey } from '../jobs/key-cancel.js';
 import { type ForwardingParts, runWhereItIs } from '../jobs/op-forwarding.js';
 import type { OpAsk, OpOutcome } from '../jobs/ops.js';
 import { listDevices, revokeDevice } from '../pairing/devices-api.js';
@@ -103,7 +104,7 @@ export async function createJob(
   await store.queue.addLane(wanted.lane);
   const { job: stored, created } = await store.jobs.create(wanted.job);
   const isMoved = stored.state === 'Queued' && stored.target !== wanted.job.target;
-  const job = isMoved ? await retarget(parts, stored, wanted.job.target) : stored;
+  const job = await followCancelledKey(parts, isMoved ? await retarget(parts, stored, wanted.job.target) : stored);
   if (created || isMoved) {
     log('info', created ? 'job.created' : 'job.retargeted', { jobId: job.id });
     assigner.waits(job.lane);
@@ -159,9 +160,10 @@ export function noSuchJob(): HttpError {
   return new HttpError(404, 'job_not_found', 'there is no such job');
 }
 
-async function cancel({ jobsInHand, runners }: ApiParts, jobId: string, request: CancelRequest): Promise<HttpAnswer> {
-  const job = known(await jobsInHand.cancel(jobId, request));
-  return json(isTerminal(job.state) ? 200 : 202, jobView(job, runners));
+async function cancel(parts: ApiParts, jobId: string, request: CancelRequest): Promise<HttpAnswer> {
+  const job = known(await parts.jobsInHand.cancel(jobId, request));
+  const alsoCancelled = request.by === 'operator' ? await cancelOtherAttempts(parts, job) : undefined;
+  return json(isTerminal(job.state) ? 200 : 202, { ...jobView(job, parts.runners), alsoCancelled });
 }
 
 /**

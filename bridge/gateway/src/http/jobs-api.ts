@@ -10,6 +10,8 @@ import {
   type FailureDetail,
   type JobPage,
   type JobSummary,
+  NO_SEQUEL,
+  type Sequel,
   STATE_FILTERS,
 } from '../core/history.js';
 import { runnerIdOf, type Target } from '../core/routing.js';
@@ -63,18 +65,27 @@ export async function listJobs(
   const before = Number(query.get('cursor') || Number.MAX_SAFE_INTEGER);
   if (!Number.isSafeInteger(before) || before < 1) throw bad('cursor must be the "next" of an earlier page');
   const { jobs, next } = await parts.store.history.page({ ...filter, senderId }, before, limit);
-  const continued = await parts.store.history.withLaterAttempt(jobs.filter(wasCutShort).map(({ id }) => id));
+  const sequels = await sequelsOf(parts, jobs);
   const reasons = new Map<string, Waiting | null>();
   const summaries: JobSummary[] = [];
   for (const job of jobs) {
     const alike = `${job.state} ${job.lane} ${job.maxOutputBytes}`;
     if (!reasons.has(alike)) reasons.set(alike, await waitingOf(parts, job));
-    summaries.push(summaryOf(job, reasons.get(alike) ?? null, continued.has(job.id)));
+    summaries.push(summaryOf(job, reasons.get(alike) ?? null, sequels.get(job.id) ?? NO_SEQUEL));
   }
   return json(200, { jobs: summaries, next: next === undefined ? null : String(next) } satisfies JobPage);
 }
 
-function wasCutShort({ state, cancelReason, failure }: Pick<Job, 'state' | 'cancelReason' | 'failure'>): boolean {
+type Attempt = Pick<Job, 'id' | 'state' | 'cancelReason' | 'failure' | 'jobKey'>;
+
+function sequelsOf({ store }: JobsParts, jobs: readonly Attempt[]): Promise<Map<string, Sequel>> {
+  // A sender may refuse the output of an attempt that has succeeded. A listed job does not show whether it has a key.
+  const succeeded = jobs.filter(({ state, jobKey }) => state === 'Succeeded' && jobKey !== null);
+  const idOf = ({ id }: Attempt): string => id;
+  return store.attempts.sequels(jobs.filter(wasCutShort).map(idOf), succeeded.map(idOf));
+}
+
+function wasCutShort({ state, cancelReason, failure }: Attempt): boolean {
   return state === 'Cancelled' || cancelReason !== null || failure !== null;
 }
 
@@ -110,7 +121,7 @@ function statesOf(word: string): readonly JobState[] {
   return states;
 }
 
-function summaryOf(job: ListedJob, waiting: Waiting | null, hasLaterAttempt: boolean): JobSummary {
+function summaryOf(job: ListedJob, waiting: Waiting | null, sequel: Sequel): JobSummary {
   const runnerId = job.runnerKey === null ? null : runnerIdOf(job.runnerKey);
   return {
     id: job.id,
@@ -130,7 +141,7 @@ function summaryOf(job: ListedJob, waiting: Waiting | null, hasLaterAttempt: boo
     cancel: cancelView(job),
     error: JSON.parse(job.failure ?? 'null'),
     waiting,
-    hasLaterAttempt,
+    ...sequel,
   };
 }
 
@@ -160,9 +171,9 @@ export async function jobDetail(parts: JobsParts, job: DetailedJob, timedOut = f
     }),
   );
   const task = taskOf((await parts.store.queue.lane(job.lane)) ?? {});
-  const hasLaterAttempt = wasCutShort(job) && (await parts.store.history.withLaterAttempt([job.id])).size > 0;
+  const sequel = (await sequelsOf(parts, [job])).get(job.id) ?? NO_SEQUEL;
   const waiting = await waitingOf(parts, job);
-  const details = { task, runnerName: nameOf(job.runnerKey), failures, waiting, hasLaterAttempt, timedOut };
+  const details = { task, runnerName: nameOf(job.runnerKey), failures, waiting, ...sequel, timedOut };
   return json(200, Object.assign(jobView(job, parts.runners), details));
 }
 

@@ -64,6 +64,7 @@ const JOB = z.object({
   priority: z.int('must be an integer; higher runs first').nullish(),
   name: text.nullish(),
   title: text.nullish(),
+  jobKey: text.nullish(),
 });
 
 /**
@@ -125,6 +126,7 @@ export function jobRequestOf(
     spec,
     name: given.name ?? null,
     title: given.title ?? null,
+    jobKey: given.jobKey ?? null,
     avoidRunners: lane.needs === undefined ? null : JSON.stringify(lane.needs.avoidRunners),
     abandonAfterSec: given.abandonAfterSec ?? (given.evictWhenSilent === true ? ONLY_FOR_WAITING_WORK : null),
   };

@@ -5,7 +5,17 @@
 import { DAY_MS } from '../core/limits.js';
 import type { Lane } from '../core/routing.js';
 import type { Database } from './database.js';
-import { fromRow, HELD, type Job, LANE_NEEDS, LISTED_NAME, laneFromRow, NOT_HANDED_BACK, withTask } from './rows.js';
+import {
+  fromRow,
+  HELD,
+  type Job,
+  LANE_NEEDS,
+  LISTED_NAME,
+  laneFromRow,
+  NOT_HANDED_BACK,
+  TIMED_OUT,
+  withTask,
+} from './rows.js';
 
 /** Waiting and held jobs of one lane. `oldest` is the creation time of the job that has waited longest. */
 export interface LaneRow extends Lane {
@@ -58,6 +68,14 @@ export type NamedRow = Pick<Job, 'id' | 'name' | 'sender' | 'jobType' | 'orgId' 
 const MOST_MACHINES = 5_000;
 const MOST_HELD = 5_000;
 const MOST_FAILURES = 100;
+const NEWEST_FIRST = `ORDER BY finished_at DESC LIMIT ${MOST_FAILURES}`;
+/** Failed and timed-out jobs have an index each. */
+const LATEST_FAILED = `${[`state IN ('Failed', 'Expired') AND ${NOT_HANDED_BACK}`, TIMED_OUT]
+  .map(
+    (condition, at) => `SELECT * FROM (SELECT id, ${LISTED_NAME} AS name, sender, job_type, org_id, execution_id,
+      runner_key, finished_at, state, failure, ${LANE_NEEDS} FROM runner_jobs WHERE ${condition} ${NEWEST_FIRST}) AS kind_${at}`,
+  )
+  .join(' UNION ALL ')} ${NEWEST_FIRST}`;
 
 export class FleetTable {
   constructor(private readonly database: Database) {}
@@ -109,11 +127,7 @@ export class FleetTable {
          FROM runner_jobs WHERE state IN ${HELD} ORDER BY seq + 0 LIMIT ${MOST_HELD}`,
         { now },
       ],
-      [
-        `SELECT id, ${LISTED_NAME} AS name, sender, job_type, org_id, execution_id, runner_key, finished_at, state, failure, ${LANE_NEEDS}
-         FROM runner_jobs WHERE state IN ('Failed', 'Expired') AND ${NOT_HANDED_BACK}
-         ORDER BY finished_at DESC LIMIT ${MOST_FAILURES}`,
-      ],
+      [LATEST_FAILED],
       [
         `SELECT id, ${LISTED_NAME} AS name, sender, job_type, org_id, execution_id, ${LANE_NEEDS} FROM runner_jobs
          WHERE id IN (SELECT value->>'id' FROM ${this.database.dialect.rows(':jobs')})`,

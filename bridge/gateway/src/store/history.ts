@@ -111,24 +111,6 @@ export class HistoryTable {
     const counts = rows.map((row) => Number(row['jobs']));
     return { total: counts.reduce((a, b) => a + b), isExact: !counts.includes(MAX_COUNTED) };
   }
-
-  /**
-   * Returns those of the job ids whose work has a later attempt: a newer job with the same execution id and step id.
-   * Another step of an execution is other work.
-   */
-  async withLaterAttempt(ids: readonly string[]): Promise<Set<string>> {
-    if (ids.length === 0) return new Set();
-    // Finished and unfinished jobs have an index each. With `+ 0` the database cannot prefer the primary key to them.
-    const later = ['NULL', 'NOT NULL'].map(
-      (end) => `EXISTS (SELECT 1 FROM runner_jobs later WHERE later.finished_at IS ${end}
-        AND later.execution_id = job.execution_id AND later.step_id = job.step_id AND later.seq + 0 > job.seq)`,
-    );
-    const [rows = []] = await this.database.run([
-      `SELECT id FROM runner_jobs job WHERE id ${this.database.dialect.oneOf(':jobs', 'id')} AND (${later.join(' OR ')})`,
-      { jobs: JSON.stringify(ids.map((id) => ({ id }))) },
-    ]);
-    return new Set(rows.map((row) => String(row['id'])));
-  }
 }
 
 /** Returns the subquery that reads the newest `:count` rows of one index range. */

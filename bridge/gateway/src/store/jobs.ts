@@ -41,10 +41,10 @@ const ENDING = ', failure = coalesce(failure, :failure), result = :result, metri
 /** The SQL statements that run for every job are constants, so that their text is built only once. */
 const CREATE = `INSERT INTO runner_jobs (id, idempotency_key, lane, execution_id, step_id, iteration, purpose, job_type, target,
     org_id, priority, timeout_sec, idle_timeout_sec, max_output_bytes, is_one_shot, max_attempts, created_at, requires,
-    spec, name, title, avoid_runners, abandon_after_sec, sender_id, sender, state, attempt, lease_epoch)
+    spec, name, title, job_key, avoid_runners, abandon_after_sec, sender_id, sender, state, attempt, lease_epoch)
   VALUES (:id, :idempotencyKey, :lane, :executionId, :stepId, :iteration, :purpose, :jobType, :target,
     :orgId, :priority, :timeoutSec, :idleTimeoutSec, :maxOutputBytes, :isOneShot, :maxAttempts, :createdAt, :requires,
-    :spec, :name, :title, :avoidRunners, :abandonAfterSec, :senderId, :sender, 'Queued', 0, 0)
+    :spec, :name, :title, :jobKey, :avoidRunners, :abandonAfterSec, :senderId, :sender, 'Queued', 0, 0)
   ON CONFLICT (idempotency_key) DO NOTHING RETURNING seq`;
 const READ_DETAILED = `SELECT runner_jobs.*, (SELECT count(*) FROM job_failures WHERE job_id = :id) AS failure_count,
     (SELECT name FROM runner_devices WHERE device_id = substr(runner_key, 8) AND runner_key LIKE 'device:%') AS runner_name
@@ -94,6 +94,7 @@ function created(job: NewJob, seq: number): Job {
     spec: job.spec,
     name: job.name ?? null,
     title: job.title ?? null,
+    jobKey: job.jobKey ?? null,
     avoidRunners: job.avoidRunners ?? null,
     abandonAfterSec: job.abandonAfterSec ?? null,
     senderId: job.senderId ?? null,
@@ -120,6 +121,7 @@ function created(job: NewJob, seq: number): Job {
     metrics: null,
     progress: null,
     wantedAt: null,
+    keyCancelledAt: null,
   };
 }
 
@@ -147,9 +149,11 @@ export class JobTable {
       senderId = null,
       sender = null,
     } = job;
-    const values = { ...job, name, title, avoidRunners, abandonAfterSec, senderId, sender };
+    // Each sender has its own keys, and so has the operator. No sender's id contains a slash.
+    const jobKey = job.jobKey == null ? null : `${senderId ?? ''}/${job.jobKey}`;
+    const values = { ...job, name, title, jobKey, avoidRunners, abandonAfterSec, senderId, sender };
     const [rows] = await this.database.run([CREATE, values]);
-    if (rows?.[0] !== undefined) return { job: created(job, Number(rows[0]['seq'])), created: true };
+    if (rows?.[0] !== undefined) return { job: created(values, Number(rows[0]['seq'])), created: true };
     const key = job.idempotencyKey;
     const [known] = await this.database.run(['SELECT * FROM runner_jobs WHERE idempotency_key = :key', { key }]);
     return { job: fromRow(known?.[0] as Row), created: false };

@@ -113,6 +113,15 @@ const MIGRATIONS: readonly ((dialect: Dialect) => readonly string[])[] = [
        WHERE finished_at IS NOT NULL AND title IS NOT NULL`,
     `CREATE INDEX history_waiting_by_title ON runner_jobs (title, (-seq)) WHERE state = 'Queued' AND title IS NOT NULL`,
   ],
+  () => [
+    'ALTER TABLE runner_jobs ADD COLUMN job_key TEXT',
+    // When the operator cancelled this attempt, and with it all others of its key.
+    'ALTER TABLE runner_jobs ADD COLUMN key_cancelled_at BIGINT',
+    'CREATE INDEX attempts ON runner_jobs (job_key, step_id) WHERE job_key IS NOT NULL',
+    'CREATE INDEX cancelled_keys ON runner_jobs (job_key) WHERE key_cancelled_at IS NOT NULL',
+    `CREATE INDEX timed_out_jobs ON runner_jobs (finished_at)
+       WHERE state = 'Cancelled' AND (cancel_by = 'timeout' OR cancel_why = 'session_timeout')`,
+  ],
 ];
 
 /** Runs the missing migrations. @throws {Error} if a newer gateway has migrated the database */

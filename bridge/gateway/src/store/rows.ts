@@ -34,6 +34,8 @@ export interface NewJob {
   readonly name?: string | null;
   /** Replaces `name` in the gateway's lists. A runner never receives it. */
   readonly title?: string | null;
+  /** Links the attempts of one job. As stored, it begins with the sender's id. A runner never receives it. */
+  readonly jobKey?: string | null;
   /** The ids of the runners that must not get the job, as JSON text. */
   readonly avoidRunners?: string | null;
   /** The job is cancelled after this long without a keepalive. See also {@link ONLY_FOR_WAITING_WORK}. */
@@ -73,6 +75,8 @@ export interface Job extends NewJob {
   readonly progress: string | null;
   /** The time of the latest keepalive, the request by which a client says that it still wants this job. */
   readonly wantedAt?: number | null;
+  /** When the operator cancelled this attempt, and with it all others of its `jobKey`. */
+  readonly keyCancelledAt?: number | null;
 }
 
 export interface DetailedJob extends Job {
@@ -87,6 +91,9 @@ export function isHandedBack(failure: string | null | undefined): boolean {
 
 /** The opposite of {@link isHandedBack} in SQL. A message cannot match, because JSON escapes its quotes. */
 export const NOT_HANDED_BACK = `coalesce(failure, '') NOT LIKE '%"code":"handed_back"%'`;
+
+/** The SQL condition of the index `timed_out_jobs`: the sender's or the gateway's time limit has ended the job. */
+export const TIMED_OUT = `state = 'Cancelled' AND (cancel_by = 'timeout' OR cancel_why = 'session_timeout')`;
 
 /** The fields of a job that its `assign` message needs, and the offer's deadlines. */
 export type Offered = Pick<

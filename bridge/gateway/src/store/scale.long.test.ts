@@ -74,7 +74,7 @@ async function blocksOf(server, finished, backlog) {
   const admin = new pg.Client(url);
   await admin.connect();
   scope.defer('the connection without a time limit', () => admin.end());
-  const { queue } = await Store.open(database, 'one', 1_000, Date.now());
+  const { queue, attempts } = await Store.open(database, 'one', 1_000, Date.now());
   await queue.addLane(LANE);
   await queue.addLane({ ...LANE, id: 'misfits', jobType: 'remotion.workspace-session' });
   await insert(database, 'early', 1_000, 'misfits');
@@ -103,8 +103,17 @@ async function blocksOf(server, finished, backlog) {
   };
   await listAll('all names differ');
   const history = new HistoryTable(database);
+  await admin.query(`UPDATE runner_jobs SET job_key = id WHERE id LIKE '%8'`);
+  await admin.query('ANALYZE runner_jobs');
   blocks['later attempts'] = await count(async () => {
-    for (let run = 0; run < RUNS; run++) expect((await history.withLaterAttempt(['done-7', 'done-8'])).size).toBe(0);
+    for (let run = 0; run < RUNS; run++)
+      expect((await attempts.sequels(['done-7', 'done-8'], ['done-108'])).size).toBe(0);
+  });
+  blocks['cancelled keys'] = await count(async () => {
+    for (let run = 0; run < RUNS; run++) {
+      expect(await attempts.cancelKey('done-8', 'done-8', run)).toEqual([]);
+      expect(await attempts.isCancelled('done-18')).toBe(false);
+    }
   });
   for (const [filter, total, isExact] of [
     [{ states: ['Failed', 'Expired'], withoutHandedBack: true }, 100, true],

@@ -2,6 +2,7 @@
  * Opens the tables that hold the gateways' state. The database is the source of truth, so a gateway may stop at any
  * time and another one can continue its work.
  */
+import { AttemptTable } from './attempts.js';
 import { Queue } from './claims.js';
 import type { Database } from './database.js';
 import { DeviceTable } from './devices.js';
@@ -20,6 +21,7 @@ import { SessionTable } from './sessions.js';
 /** One gateway's view of the database. */
 export class Store {
   readonly jobs: JobTable;
+  readonly attempts: AttemptTable;
   readonly sessions: SessionTable;
   readonly queue: Queue;
   readonly links: LinkTable;
@@ -39,6 +41,7 @@ export class Store {
     readonly tokenKey: Uint8Array,
   ) {
     this.jobs = new JobTable(database, instance);
+    this.attempts = new AttemptTable(database);
     this.sessions = new SessionTable(database, instance);
     this.queue = new Queue(database, instance, slotsPerOrg);
     this.links = new LinkTable(database, instance);
