@@ -33,8 +33,18 @@ describe.runIf(requires('linux')).concurrent('cancel', () => {
     const submit = owner.start('submit', '--wait', 'train');
     await eventually(() => expect(owner.runs()).toEqual(['began']));
     submit.child.kill('SIGINT');
-    expect((await submit.ended).code).toBe(130);
+    const err = new RegExp(`${NOTICE}; to cut that short: reelhost restart train --now\\n[^\\n]*is cancelled\\n$`);
+    expect(await submit.ended).toMatchObject({ code: 130, err: expect.stringMatching(err) });
     expect(owner.runs()).toEqual(['began', 'saved']);
+  });
+
+  test('by Ctrl-C does not speak of a save if the job has not started', async ({ owner }) => {
+    await owner.up(task(UNTIL_GO));
+    const submit = owner.start('submit', '--wait', '--delay', '1h', 'train');
+    await eventually(async () => expect(await owner.ok('jobs')).toContain('1 waiting'));
+    submit.child.kill('SIGINT');
+    const { code, err } = await submit.ended;
+    expect([code, err.includes(NOTICE), err.endsWith('is cancelled\n')]).toEqual([130, false, true]);
   });
 
   test('waits again while the program saves, and is refused afterwards', async ({ owner }) => {

@@ -34,13 +34,13 @@ import {
 } from '../client/jobs/job-filter.js';
 import { shortId } from '../client/jobs/job-ids.js';
 import { requireQueues } from '../client/jobs/known-queues.js';
+import { CancelWait } from '../client/progress/cancel-wait.js';
 import { CANCEL_WITHIN_MS, untilStopped } from '../client/progress/job-progress.js';
 import { readSteps } from '../client/steps/steps.js';
 import type { PathOptions } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { count } from '../terminal/amounts.js';
 import { print, printJson, printNotice } from '../terminal/terminal.js';
-import { CancelWait } from './cancel-wait.js';
 import { findJobsOrHeld, type HandBack, handBack } from './hand-back.js';
 
 const REJECTS = 'This host rejects it for 2 minutes. To keep all gateway jobs away: reelhost pause';
@@ -185,7 +185,7 @@ async function cancelJob(
   }
   if (job.state === 'cancelled' && isLocal(job) && !(await untilStopped(client, job.id, 0))) {
     // Only wait, because another cancel request could end a retry that has begun meanwhile.
-    const stopped = await waits.hasStopped(client, host, job, Promise.resolve(false));
+    const stopped = await waits.hasStopped(client, job, Promise.resolve(false));
     return { id: job.id, stopped, text: cancelledText(job, stopped) };
   }
   if (job.endedAt !== null) return refused(`it has already ended (${job.state})`);
@@ -204,9 +204,7 @@ async function cancelJob(
     const cancelOptions = ifWaiting ? { ifWaiting } : { waitMs: CANCEL_WITHIN_MS };
     const replying = Promise.all(live.map((op) => client.cancel(op.id, cancelOptions)));
     const confirmed = replying.then((all) => all.every((reply) => reply.stopped !== false));
-    const stopped = await (ifWaiting || job.from !== 'local'
-      ? confirmed
-      : waits.hasStopped(client, host, job, confirmed));
+    const stopped = await (ifWaiting || job.from !== 'local' ? confirmed : waits.hasStopped(client, job, confirmed));
     const replies = await replying;
     // A reply shows another state than `cancelled` if the cancel was repeated after a lost reply, and the job was
     // retried in between. Keep the job's files then, because they belong to the new run.

@@ -77,7 +77,9 @@ export async function follow(
       // A job whose dependency failed has not run, and a caller with `printOutcome` waits for the program itself.
       const isCutShort = outcome.state !== 'completed' && outcome.error.type !== 'dependency_failed';
       const maySave = isCutShort && printOutcome === undefined && client.isConnected;
-      const isSaved = !maySave || (await untilSaved(client, handle.jobId, SAVED_WITHIN_MS, interrupt));
+      // The interrupt that has cancelled this job must not end the wait for its program too.
+      const endsWait = cancels === true && interrupt.aborted ? undefined : interrupt;
+      const isSaved = !maySave || (await untilSaved(client, handle.jobId, SAVED_WITHIN_MS, endsWait));
       if (isOver) return;
       ends[at] = { id: handle.jobId, state, lineText, what, facts };
       tally[state] += 1;

@@ -1,11 +1,17 @@
 /** Waits for jobs on behalf of a command. It shows their progress or why they wait, and handles Ctrl-C. */
 import type { BrokerClient, JobHandle, ProgressReport } from '@reelhost/sdk';
 import type { ProgressLine } from '../../terminal/progress-line.js';
+import { printNotice } from '../../terminal/terminal.js';
+import { CancelWait } from './cancel-wait.js';
 import { EndlessWait } from './endless-wait.js';
-import { CANCEL_WITHIN_MS, followProgress, untilStopped } from './job-progress.js';
+import { CANCEL_WITHIN_MS, followProgress } from './job-progress.js';
 import { showWaits } from './wait-notes.js';
 
 const MAX_TIMER_MS = 2 ** 31 - 1;
+/** How long the broker waits for a cancelled job's program before it replies. {@link CancelWait} waits for the rest. */
+const REPLY_WITHIN_MS = 500;
+/** How long the caller may take to report a job's end, once its program has stopped. */
+const REPORT_WITHIN_MS = 2_000;
 
 export interface JobWait {
   readonly jobs: readonly JobHandle[];
@@ -38,24 +44,33 @@ export async function awaitJobs(client: BrokerClient, wait: JobWait): Promise<vo
   const endless = wait.timeoutMs === undefined ? new EndlessWait(client, first) : undefined;
   try {
     await untilEnd(Promise.race([ended, endless?.found ?? ended]), interrupt, wait.timeoutMs);
-    if (wait.cancels === true && (interrupt.aborted || endless?.error !== undefined)) {
-      const begunAt = Date.now();
-      // The jobs whose programs outlast the broker's wait, which is shorter than ours so that its replies come in time.
-      const saving: string[] = [];
-      // Cancel in reverse order, so that a later job that still waits cannot start in the slot that an earlier one
-      // frees.
-      const replies = [...unfinished].reverse().map(async (job) => {
-        if ((await job.cancel({ waitMs: CANCEL_WITHIN_MS / 2 })).stopped === false) saving.push(job.jobId);
-      });
-      const stopped = Promise.allSettled([...replies, ended]);
-      if (client.isConnected) await untilEnd(stopped, undefined, CANCEL_WITHIN_MS);
-      for (const id of saving) if (client.isConnected) await untilStopped(client, id, undefined, begunAt);
-    }
+    if (wait.cancels === true && (interrupt.aborted || endless?.error !== undefined))
+      await cancelJobs(client, [...unfinished], wait);
     if (endless?.error !== undefined) throw endless.error;
   } finally {
     endless?.stop();
     endNotes?.();
   }
+}
+
+/** Cancels the jobs, and waits for their programs as `reelhost cancel` does. Never rejects. */
+async function cancelJobs(client: BrokerClient, jobs: readonly JobHandle[], { ended, line }: JobWait): Promise<void> {
+  const waits = new CancelWait((notice) => {
+    line?.clear();
+    printNotice(notice);
+  });
+  const saves: Promise<boolean>[] = [];
+  // Cancel in reverse order, so that a later job that still waits cannot start in the slot that an earlier one frees.
+  const replies = jobs.toReversed().map(async (handle) => {
+    const { job, stopped } = await handle.cancel({ waitMs: REPLY_WITHIN_MS });
+    if (stopped === false && job !== undefined)
+      saves.push(waits.hasStopped(client, job, Promise.resolve(false)).catch(() => false));
+  });
+  const settled = Promise.allSettled([...replies, ended]);
+  if (client.isConnected) await untilEnd(settled, undefined, CANCEL_WITHIN_MS);
+  if (saves.length === 0 || !client.isConnected) return;
+  await Promise.all(saves);
+  await untilEnd(settled, undefined, REPORT_WITHIN_MS);
 }
 
 /** Resolves with `work`, the signal or the timeout, whichever comes first. */
