@@ -109,7 +109,7 @@ describe.runIf(requires('python')).concurrent('a running host', () => {
       owner.configure(task('train', '{unapplied}'));
       const refusal = { code: 2, err: expect.stringContaining('needs "token" in') };
       expect(await owner.run('submit', 'train', 'unapplied=b')).toMatchObject(refusal);
-      const misspelt = await owner.run('submit', 'train', 'token=b', 'sead=2');
+      const misspelt = await owner.run('submit', 'train', 'token=b', 'sead=2', 'seed=1');
       expect(misspelt).toMatchObject({ code: 0, err: expect.stringMatching(/sead.*seed/) });
       owner.configure('[[broken');
       const positional = await owner.run('submit', 'train', 'c');

@@ -17,10 +17,11 @@ import { type CommandFlags, commandOrder, refuseOutputs, serveCommands } from '.
 import { refuseDescriptorsIn } from '../submit/descriptor-paths.js';
 import { requireDemands } from '../submit/job-demands.js';
 import { type EnvFlags, namesOf, readEnvFlags, warnOfScheduledValues } from '../submit/job-variables.js';
-import { readOperands, warnOfUnusedKeys } from '../submit/operands.js';
+import { readOperands } from '../submit/operands.js';
 import { withOrder } from '../submit/order-writer.js';
 import { lookUpTask, requireArguments } from '../submit/task-host.js';
 import { meansTask, refuseCommandAsTask } from '../submit/task-or-command.js';
+import { checkUnusedKeys } from '../submit/unused-keys.js';
 import { printNotice } from '../terminal/terminal.js';
 
 type Declaration = Omit<Parameters<BrokerClient['schedule']>[0], 'task' | 'args'>;
@@ -53,7 +54,7 @@ export async function readScheduledWork(
     const facts = await lookUpTask(client, task);
     await refuseCommandAsTask(client, words, facts, 'schedules add');
     const args = argsFor(facts);
-    warnOfUnusedKeys(task, facts, [{ args }]);
+    checkUnusedKeys(task, facts, [{ args }]);
     requireArguments(task, facts, args);
     refuseDescriptorsIn(args.text);
     const request = { ...declaration, ...submitter(), task, args };

@@ -65,17 +65,30 @@ test('a batch names its jobs, and its outcomes have their names and times', asyn
 test('mistakes in a submission are named', async ({ owner }) => {
   await owner.up(TRAIN);
   owner.write('sweep', '{"seed":1}\n{"sead":2}\n{"sead":3}\n');
-  const warning = 'warning: train has no placeholder {sead}';
-  const warnings = async (...words) => (await owner.run(...words)).err.match(/^warning.*/gm);
-  expect(await warnings('submit', 'train', '--jsonl', 'sweep')).toEqual([
-    `${warning} (first in line 2); did you mean seed?`,
-  ]);
+  const misspelt = (where = '') => ({
+    code: 2,
+    out: '',
+    err: expect.stringMatching(
+      `${where}train has no placeholder \\{sead}; did you mean seed\\?\\n.*if you give seed too`,
+    ),
+  });
+  expect(await owner.run('submit', 'train', '--jsonl', 'sweep')).toMatchObject(misspelt('line 2: '));
   for (const words of [
-    ['submit', 'train', '{"sead":1}'],
+    ['submit', 'train', 'lr=0.1', 'sead=2'],
     ['submit', 'train', 'sead={}', '--batch', 'sweep'],
     ['schedules', 'add', '--every', '1h', 'train', '{"sead":1}'],
   ])
-    expect(await warnings(...words)).toEqual([`${warning}; did you mean seed?`]);
+    expect(await owner.run(...words)).toMatchObject(misspelt());
+  expect(JSON.parse(await owner.ok('jobs', '--json')).jobs).toEqual([]);
+
+  owner.write('extras', '{"comment":"first"}\n{"br":3}\n{"seed":3,"seeds":5}\n{"seed":4,"seeds":6}\n');
+  const { code, err } = await owner.run('submit', '--wait', 'train', '--jsonl', 'extras');
+  expect([code, ...err.match(/(?<=^warning: train has no placeholder ).*/gm)]).toEqual([
+    0,
+    '{comment} (first in line 1)',
+    '{br} (first in line 2); did you mean lr?',
+    '{seeds} (first in line 3); did you mean seed?',
+  ]);
 
   const text = 'sleep 1 && echo hi';
   const refusal = { code: 2, out: '', err: expect.stringContaining(`-- sh -c '${text}'`) };

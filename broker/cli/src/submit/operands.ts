@@ -2,12 +2,8 @@
  * Parses the words after a task's name into a job's arguments. They are either one JSON object, or any number of
  * `key=value` and `key:=JSON` pairs with at most one bare value, which has no key.
  */
-import { nearest } from '@reelhost/daemon/nearest';
 import { type RawJson, raw } from '@reelhost/sdk';
-import { fieldsOf } from '../core/json-fields.js';
 import { usage } from '../exit-codes.js';
-import { count } from '../terminal/amounts.js';
-import { printable, printNotice } from '../terminal/terminal.js';
 import { parseArguments, readArguments } from './arguments.js';
 import { LINE_PLACEHOLDER } from './command-list.js';
 import type { TaskFacts } from './task-host.js';
@@ -23,8 +19,6 @@ export type Operands = (facts: TaskFacts) => RawJson;
 export type BatchOperands = (facts: TaskFacts) => (line?: string) => RawJson;
 
 const PAIR = /^([\p{L}_][\p{L}\p{N}_.-]{0,255})(:?=)/u;
-const MAX_KEYS_SHOWN = 20;
-const MAX_KEY_CHARS = 256;
 const JSON_START = /^\s*[{[]|^-?$/;
 
 /** Parses the words for one job. @throws CommandError usage for mistakes that do not depend on the task */
@@ -93,30 +87,6 @@ function jsonOf(key: string, text: string): string {
   } catch {
     throw usage(`${key}:= needs JSON, such as 3, true or '["a"]'; for text write ${key}=…`);
   }
-}
-
-/**
- * Warns once of each key that the task has no placeholder for, because a misspelt key leaves the default value in
- * force. The warning names the first line that has the key.
- */
-export function warnOfUnusedKeys(
-  task: string,
-  { placeholders }: TaskFacts,
-  jobs: readonly { readonly args: RawJson; readonly line?: number }[],
-): void {
-  if (placeholders === undefined) return;
-  const firstLines = new Map<string, number | undefined>();
-  for (const { args, line } of jobs)
-    for (const key of Object.keys(fieldsOf(args.value())))
-      if (!placeholders.includes(key) && !firstLines.has(key)) firstLines.set(key, line);
-  for (const [key, line] of [...firstLines].slice(0, MAX_KEYS_SHOWN)) {
-    const meant = nearest(key, placeholders);
-    const where = line === undefined ? '' : ` (first in line ${line})`;
-    const advice = meant === undefined ? '' : `; did you mean ${meant}?`;
-    printNotice(`warning: ${task} has no placeholder {${printable(key, MAX_KEY_CHARS)}}${where}${advice}`);
-  }
-  if (firstLines.size > MAX_KEYS_SHOWN)
-    printNotice(`warning: ${task} has no placeholder for ${count(firstLines.size - MAX_KEYS_SHOWN, 'more key')}`);
 }
 
 function askForNames(task: string, open: readonly string[]): string {

@@ -24,11 +24,12 @@ import {
   warnOfOtherValues,
 } from './job-variables.js';
 import { ownLogWarnings } from './log-in-inputs.js';
-import { readBatchOperands, readOperands, warnOfUnusedKeys } from './operands.js';
+import { readBatchOperands, readOperands } from './operands.js';
 import { type Input, type Order, openOrders, ownsHost } from './order-writer.js';
 import { lookUpTask, requireArguments, type TaskFacts } from './task-host.js';
 import { meansTask, refuseCommandAsTask, withCommandHint } from './task-or-command.js';
 import { warnOfUnappliedEdits } from './unapplied-edits.js';
+import { checkUnusedKeys } from './unused-keys.js';
 
 export interface SubmissionFlags extends CommandFlags {
   readonly jsonl?: string;
@@ -109,7 +110,7 @@ export async function readSubmission(
     : { ...found, warning: withCommandHint(found.warning ?? '', words, isAfterSeparator, env) };
   const inputs: readonly Input[] =
     batch === undefined ? jobsFor(facts) : withLineNames(task, batch, flags.name, facts.isSent === true);
-  warnOfUnusedKeys(task, facts, batch ?? inputs.slice(0, 1).map(({ args }) => ({ args })));
+  checkUnusedKeys(task, facts, batch ?? inputs.slice(0, 1).map(({ args }) => ({ args })));
   for (const { args, line } of inputs) requireArguments(task, facts, args, line ? `line ${line}: ` : '');
   for (const { args } of inputs) refuseDescriptorsIn(args.text);
   refuseDescriptors(Object.values(env.templates));

@@ -49,6 +49,8 @@ export interface TaskFacts {
   readonly hasStdin?: boolean;
   /** The names of the task's placeholders and inputs. Undefined unless it is a command task that is served now. */
   readonly placeholders?: readonly string[];
+  /** The placeholders that have a default. */
+  readonly defaulted?: readonly string[];
   /** Whether the task is served, or declared in the configuration in force. */
   readonly isNamed: boolean;
   /** Whether another user's executor on a shared socket serves the task. */
@@ -159,6 +161,9 @@ export async function lookUpTask(client: BrokerClient, task: string, awaitsAny =
         hasStdin: hasStdin === true,
         required: listOf(required).map(String),
         placeholders: [...listOf(placeholders), ...listOf(inputs)].map(String),
+        defaulted: listOf(placeholders)
+          .filter((name) => !listOf(required).includes(name))
+          .map(String),
       };
     }
     const ready = runtimes.filter(({ tasks }) => Object.keys(tasks).length > 0).map(({ name }) => name);
