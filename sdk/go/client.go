@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -63,7 +62,7 @@ func (c *Client) open() {
 // enclosingJob is empty unless the variable holds a job id, because the broker refuses any other value.
 func enclosingJob() string {
 	id := os.Getenv("REELHOST_JOB_ID")
-	if len(id) != 32 || strings.Trim(id, "0123456789abcdef") != "" || strings.Trim(id, "0") == "" {
+	if !core.IsJobID(id) {
 		return ""
 	}
 	return id
@@ -103,7 +102,11 @@ func (c *Client) perform(event core.Event) {
 	case core.Forgotten:
 		if job := c.jobs[event.JobID]; job != nil {
 			delete(c.jobs, event.JobID)
-			job.settle(nil, &BrokerError{Code: "not_found", Message: "the broker does not know this job"})
+			message := "the broker does not know this job"
+			if !core.IsJobID(event.JobID) {
+				message = "no job has this id; a whole job id is 32 lower-case hex digits"
+			}
+			job.settle(nil, &BrokerError{Code: "not_found", Message: message})
 		}
 	}
 }

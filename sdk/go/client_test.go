@@ -60,6 +60,27 @@ func TestAClientFollowsItsJobsAcrossTheDeathOfTheBroker(t *testing.T) {
 	}
 }
 
+func TestAMalformedIDFailsOnlyItsOwnJob(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	client := b.client()
+	job := enqueue(t, client, "unserved", none{}, reelhost.JobOptions{Timeout: time.Minute})
+	b.kill(syscall.SIGKILL)
+	// The next connection renews all watches at once.
+	short := client.Job(job.ID[:8])
+	b.start()
+	if err := short.Outcome(within(t), nil); codeOf(err) != "not_found" || !strings.Contains(err.Error(), "32 lower-case") {
+		t.Errorf("%v", err)
+	}
+	if _, err := job.Cancel(within(t), 0); err != nil {
+		t.Fatal(err)
+	}
+	var cancelled *reelhost.TaskError
+	if err := job.Outcome(within(t), nil); !errors.As(err, &cancelled) || cancelled.Type != "cancelled" {
+		t.Errorf("%v", err)
+	}
+}
+
 // [sdk:workspace]
 func TestTheJobsOfASessionShareADirectoryThatNoPathLeaves(t *testing.T) {
 	b := sharedBroker(t)

@@ -2,13 +2,15 @@
  * Follows jobs to their outcomes over any number of reconnects. It renews the watches after each reconnect, and polls a
  * broker that pushes no outcomes.
  */
-import { type Envelope, MAX_WATCHED_JOBS, type Push } from '@reelhost/protocol';
+import { type Envelope, isJobId, MAX_WATCHED_JOBS, type Push } from '@reelhost/protocol';
 import type { ClientConnection } from './client-connection.js';
 import { completed, outcomeError } from './client-views.js';
 import { BrokerError } from './errors.js';
 import type { EventListener } from './executor.js';
 import { WatchedJob } from './job-handle.js';
 import { pollOutcome } from './outcome-poll.js';
+
+const MALFORMED = 'no job has this id; a whole job id is 32 lower-case hex digits';
 
 /** The watched jobs of one client. */
 export class JobWatches {
@@ -75,8 +77,11 @@ export class JobWatches {
       for (const jobId of jobIds) this.poll(jobId);
       return;
     }
-    for (let at = 0; at < jobIds.length; at += MAX_WATCHED_JOBS) {
-      const job_ids = jobIds.slice(at, at + MAX_WATCHED_JOBS);
+    // The broker refuses a whole `watch` for one malformed id, which would leave the other jobs without an outcome.
+    for (const jobId of jobIds) if (!isJobId(jobId)) this.fail(jobId, new BrokerError('not_found', MALFORMED));
+    const valid = jobIds.filter(isJobId);
+    for (let at = 0; at < valid.length; at += MAX_WATCHED_JOBS) {
+      const job_ids = valid.slice(at, at + MAX_WATCHED_JOBS);
       void this.#connection.request('watch', { job_ids }, { repeatable: false }).then(
         (reply) => this.#answered(reply),
         (error: unknown) => this.#unanswered(job_ids, error),

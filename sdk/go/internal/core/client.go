@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -92,9 +93,31 @@ func (c *Client) Close(now time.Time) {
 }
 
 func (c *Client) watch(jobIDs []string) {
-	if c.terms.Extension {
-		c.Add(c.now, &Request{Kind: "watch", Fields: map[string]any{"job_ids": jobIDs}})
+	if !c.terms.Extension {
+		return
 	}
+	// The broker refuses a whole `watch` for one malformed id, which would fail the other jobs too.
+	var valid []string
+	for _, jobID := range jobIDs {
+		if IsJobID(jobID) {
+			valid = append(valid, jobID)
+		} else {
+			c.forget(jobID)
+		}
+	}
+	if len(valid) > 0 {
+		c.Add(c.now, &Request{Kind: "watch", Fields: map[string]any{"job_ids": valid}})
+	}
+}
+
+func (c *Client) forget(jobID string) {
+	delete(c.watched, jobID)
+	c.event(Forgotten{jobID})
+}
+
+// IsJobID tells whether a text is 32 lower-case hex digits, not all zero.
+func IsJobID(id string) bool {
+	return len(id) == 32 && strings.Trim(id, "0123456789abcdef") == "" && strings.Trim(id, "0") != ""
 }
 
 func (c *Client) enqueue(request *Request) {
@@ -243,8 +266,7 @@ func (c *Client) received(message *Message) {
 			unknown = request.Fields["job_ids"].([]string)
 		}
 		for _, jobID := range unknown {
-			delete(c.watched, jobID)
-			c.event(Forgotten{jobID})
+			c.forget(jobID)
 		}
 	case request.isDone:
 	case failure != nil:

@@ -6,7 +6,7 @@ import os
 import re
 
 from .protocol.executor import MAX_GRACE, STOP_GRACE
-from .protocol.wire import is_name
+from .protocol.wire import is_job_id, is_name
 
 _MAX_NAME_BYTES = 120
 """Leaves room for a suffix in the 128 bytes of a runtime id."""
@@ -27,7 +27,7 @@ def stop_grace() -> float:
 def enclosing_job() -> str | None:
     """The job as a part of which this process runs."""
     text = os.environ.get("REELHOST_JOB_ID", "")
-    return text if re.fullmatch(r"(?!0{32})[0-9a-f]{32}", text) else None
+    return text if is_job_id(text) else None
 
 
 def keeps_daemons() -> bool:

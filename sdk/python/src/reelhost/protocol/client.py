@@ -17,7 +17,7 @@ from ..errors import BrokerError
 from . import limits
 from .link import Link
 from .request import Request, other_job
-from .wire import Message
+from .wire import Message, is_job_id
 
 CONNECT_WITHIN: Final = 5.0
 """How long requests wait for the first connection."""
@@ -300,8 +300,16 @@ class ClientCore(Link):
             for job_id in job_ids:
                 self._polls[job_id] = now + FIRST_POLL
             return
-        for at in range(0, len(job_ids), limits.MAX_WATCHED_JOBS):
-            some = job_ids[at : at + limits.MAX_WATCHED_JOBS]
+        # The broker refuses a whole `watch` for one malformed id, which would fail the other jobs too.
+        valid = []
+        for job_id in job_ids:
+            if is_job_id(job_id):
+                valid.append(job_id)
+            else:
+                words = "no job has this id; a whole job id is 32 lower-case hex digits"
+                self._unfollow(job_id, BrokerError("not_found", words))
+        for at in range(0, len(valid), limits.MAX_WATCHED_JOBS):
+            some = valid[at : at + limits.MAX_WATCHED_JOBS]
             self._questions[self._send("watch", {"job_ids": some})] = some
 
     def _answered(self, about: list[str], message: Message, error: BrokerError | None, now: float) -> None:

@@ -156,6 +156,11 @@ def error_of(fields: Mapping[str, Any]) -> BrokerError:
     )
 
 
+def is_job_id(value: object) -> TypeGuard[str]:
+    """Whether a value is 32 lower-case hex digits, not all zero."""
+    return isinstance(value, str) and re.fullmatch(r"(?!0{32})[0-9a-f]{32}", value) is not None
+
+
 def is_name(value: object, most: int) -> TypeGuard[str]:
     """Whether a value is a string of 1 to `most` bytes without NUL."""
     if not isinstance(value, str) or not value or "\0" in value:
