@@ -10,10 +10,11 @@ from concurrent import futures
 from concurrent.futures import Future
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
-from .client_requests import REPLY_WITHIN, Followed, Requests, job_id_of
+from .client_requests import REPLY_WITHIN, Requests, job_id_of
 from .client_views import JobInfo, Outcome, ScheduleInfo, SessionInfo, outcome_of
 from .errors import BrokerError
-from .pending_reply import PendingReply
+from .followed import Followed
+from .pending_reply import PendingReply, in_loop
 
 __all__ = [
     "REPLY_WITHIN",
@@ -54,15 +55,11 @@ class ClientJob:
             raise TimeoutError(f"job {self.id} has not ended within {timeout} s") from None
 
     def progress(self) -> Iterator[Mapping[str, Any]]:
-        """The progress of the job until it ends: `stage`, and perhaps `percent` and `detail`."""
+        """The job's latest report, and each further one until it ends: `stage`, and perhaps `percent` and `detail`."""
         news: queue.SimpleQueue[Mapping[str, Any] | None] = queue.SimpleQueue()
-        self._followed.listeners.append(news.put)
-        self._followed.outcome.add_done_callback(lambda _: news.put(None))
-        try:
+        with self._followed.listening(news.put):
             while (progress := news.get()) is not None:
                 yield progress
-        finally:
-            self._followed.listeners.remove(news.put)
 
     def cancel(self, wait: float = 0) -> bool:
         """Cancels the job. True when its executor has reported the end within `wait` seconds (at most 20)."""
@@ -84,23 +81,17 @@ class AsyncClientJob:
 
     async def outcome(self) -> Outcome:
         """Waits for the end of the job. Raises `BrokerError` when the outcome cannot be known."""
-        return await asyncio.shield(asyncio.wrap_future(self._followed.outcome))
+        outcome, ended = self._followed.outcome, asyncio.Event()
+        outcome.add_done_callback(in_loop(asyncio.get_running_loop(), lambda _: ended.set()))
+        await ended.wait()
+        return outcome.result()
 
     async def progress(self) -> AsyncIterator[Mapping[str, Any]]:
-        """The progress of the job until it ends: `stage`, and perhaps `percent` and `detail`."""
+        """The job's latest report, and each further one until it ends: `stage`, and perhaps `percent` and `detail`."""
         news: asyncio.Queue[Mapping[str, Any] | None] = asyncio.Queue()
-        loop = asyncio.get_running_loop()
-
-        def put(progress: Mapping[str, Any] | None) -> None:
-            loop.call_soon_threadsafe(news.put_nowait, progress)
-
-        self._followed.listeners.append(put)
-        self._followed.outcome.add_done_callback(lambda _: put(None))
-        try:
+        with self._followed.listening(in_loop(asyncio.get_running_loop(), news.put_nowait)):
             while (progress := await news.get()) is not None:
                 yield progress
-        finally:
-            self._followed.listeners.remove(put)
 
     async def cancel(self, wait: float = 0) -> bool:
         """Cancels the job. True when its executor has reported the end within `wait` seconds (at most 20)."""

@@ -10,9 +10,10 @@ from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Future
 from typing import Any, Generic, Literal, TypeVar
 
-from .client_views import JobInfo, Outcome, ScheduleInfo, SessionInfo, job_info, outcome_of, schedule_info
+from .client_views import JobInfo, ScheduleInfo, SessionInfo, job_info, outcome_of, schedule_info
 from .connection import Connection, chance, check_names
 from .errors import BrokerError
+from .followed import Followed
 from .host_settings import enclosing_job
 from .own_process import ProcessLock
 from .protocol import ClientCore, Message, Progress, RawJson, Reply, Settled, Unfollowed, json_text
@@ -23,18 +24,6 @@ H = TypeVar("H")
 REPLY_WITHIN = 30.0
 """How long a request waits for its reply, reconnects included, in seconds."""
 _RECONNECTING = ProcessLock()
-
-
-class Followed:
-    """A job whose outcome is awaited."""
-
-    def __init__(self, id: str) -> None:
-        self.id = id
-        self.pid = os.getpid()
-        self.outcome: Future[Outcome] = Future()
-        self.known: Outcome | None = None
-        """The outcome for a forked child, in which the future's lock may be held for ever."""
-        self.listeners: list[Callable[[Mapping[str, Any]], None]] = []
 
 
 class Requests(Generic[H]):
@@ -75,8 +64,7 @@ class Requests(Generic[H]):
         if followed.known is None:
             return self.here()._follow(followed.id)
         copy = Followed(followed.id)
-        copy.known = followed.known
-        copy.outcome.set_result(followed.known)
+        copy.settle(followed.known)
         return copy
 
     def close(self) -> Connection[ClientCore]:
@@ -311,18 +299,16 @@ class Requests(Generic[H]):
             else:
                 reply.set_exception(event.error)
         elif isinstance(event, Progress):
-            followed = self._jobs.get(event.job_id)
-            for listener in list(followed.listeners) if followed else ():
-                listener(event.progress)
+            if (followed := self._jobs.get(event.job_id)) is not None:
+                followed.report(event.progress)
         else:
             followed = self._jobs.pop(event.job_id, None)
             if followed is None:
                 return
             if isinstance(event, Settled):
-                followed.known = outcome_of(event)
-                followed.outcome.set_result(followed.known)
+                followed.settle(outcome_of(event))
             else:
-                followed.outcome.set_exception(event.error)
+                followed.fail(event.error)
 
 
 def _hand_on(answer: Future[R], read: Callable[[Message], R], reply: Future[Message]) -> None:

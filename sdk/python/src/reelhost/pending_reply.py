@@ -3,11 +3,22 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Coroutine
+import contextlib
+from collections.abc import Callable, Coroutine
 from concurrent import futures
 from typing import Any, TypeVar
 
 R = TypeVar("R")
+
+
+def in_loop(loop: asyncio.AbstractEventLoop, take: Callable[[R], object]) -> Callable[[R], None]:
+    """Lets any thread call `take` in a loop. A client may outlive that loop, and the call then does nothing."""
+
+    def pass_on(value: R) -> None:
+        with contextlib.suppress(RuntimeError):
+            loop.call_soon_threadsafe(take, value)
+
+    return pass_on
 
 
 class _Reply(asyncio.Future[R]):
@@ -15,15 +26,13 @@ class _Reply(asyncio.Future[R]):
 
     def __init__(self, request: futures.Future[R]) -> None:
         super().__init__()
-        source = asyncio.wrap_future(request)
-        source.add_done_callback(self._copy)
-        self.add_done_callback(lambda _: source.cancel())
+        request.add_done_callback(in_loop(self.get_loop(), self._copy))
+        self.add_done_callback(lambda _: request.cancel())
 
-    def _copy(self, source: asyncio.Future[R]) -> None:
-        error = None if source.cancelled() else source.exception()
+    def _copy(self, source: futures.Future[R]) -> None:
         if self.done():
             return
-        if error is None:
+        if (error := source.exception()) is None:
             self.set_result(source.result())
         else:
             self.set_exception(error)
