@@ -23,7 +23,7 @@ import { oneLine, opOf, programFailure } from '../jobs/job-contents.js';
 import { isLarge } from '../jobs/job-view.js';
 import { inheritForeign } from '../jobs/ownership.js';
 import { flushOutcome, pushOutcome, sendOutcome } from '../jobs/pacing.js';
-import { flushProgress } from '../jobs/subscribers.js';
+import { endProgress } from '../jobs/subscribers.js';
 import { type Execution, isRepeatable } from '../model/execution.js';
 import { pinKey } from '../model/identity.js';
 import {
@@ -158,6 +158,7 @@ function move(core: Core, job: Job, transition: Transition): void {
   job.timer = null;
   endSteps(core, job, transition);
   if (job.state === 'executing') {
+    endProgress(core, job);
     job.suspension = setSuspended(job.suspension, false, core.now.wall);
     if (job.execution !== null) detachExecution(core, job);
     if (job.definition.sessionId === null) leaveQueue(core, job.definition.queue);
@@ -301,7 +302,6 @@ function pinOf(core: Core, job: Job): string | null {
 function notifySubscribers(core: Core, job: Job): void {
   const subscribers = core.subscribers.get(job.id);
   if (subscribers === undefined) return;
-  flushProgress(core, job);
   core.subscribers.delete(job.id);
   for (const peer of subscribers) {
     peer.watches.delete(job.id);

@@ -17,14 +17,12 @@ import { DEPENDENCY_BYTES } from '../jobs/dependency-results.js';
 import { sameArgs } from '../jobs/job-contents.js';
 import { jobText } from '../jobs/job-view.js';
 import { isForeignSubmitter } from '../jobs/ownership.js';
-import { sendOutcome } from '../jobs/pacing.js';
 import { measureSecrets } from '../jobs/secret-placeholders.js';
 import { watchJob } from '../jobs/subscribers.js';
 import { withKnownRetries, withTaskRetries } from '../jobs/task-retries.js';
 import { findJob, findSession } from '../lookup.js';
 import {
   definitionOf,
-  isFinal,
   Job,
   type JobDefinition,
   type JobOrigin,
@@ -90,7 +88,7 @@ export function enqueue(core: Core, peer: Peer, request: Enqueue, argsBytes: num
   if (job.step !== null) core.stepCounters.enqueued++;
   admit(core, job);
   reply(core, peer, 'enqueued', request.request_id, `,"job_id":"${id}","job":${jobText(core, peer, job, false)}`);
-  if (request.watch === true) watchOrSendOutcome(core, peer, job);
+  if (request.watch === true) watchJob(core, peer, job);
 }
 
 function definitionFault(core: Core, definition: JobDefinition): string | undefined {
@@ -125,12 +123,7 @@ function answerKnown(core: Core, peer: Peer, request: Enqueue, job: Job, same: b
   const conflict = same ? '' : ',"conflict":true';
   const view = jobText(core, peer, job, false);
   reply(core, peer, 'enqueued', request.request_id, `,"job_id":"${job.id}","job":${view}${conflict}`);
-  if (request.watch === true) watchOrSendOutcome(core, peer, job);
-}
-
-function watchOrSendOutcome(core: Core, peer: Peer, job: Job): void {
-  if (isFinal(job.state)) sendOutcome(core, peer, job);
-  else watchJob(core, peer, job.id);
+  if (request.watch === true) watchJob(core, peer, job);
 }
 
 function tooLarge(core: Core, peer: Peer, request: Enqueue, what: string, limit: number): void {

@@ -9,14 +9,21 @@ import { type Core, push, type RequestOf, reply } from '../state.js';
 import { mayAccess } from './access.js';
 import { forgetPending, sendOutcome } from './pacing.js';
 
-/** Subscribes a connection to the end and the progress of an unfinished job. */
-export function watchJob(core: Core, peer: Peer, jobId: string): void {
-  peer.watches.add(jobId);
+/**
+ * Sends a finished job's outcome. For any other job it subscribes the connection to the progress and the end, and sends
+ * the latest report first, because the next one may take long.
+ */
+export function watchJob(core: Core, peer: Peer, job: Job): void {
+  if (isFinal(job.state)) return sendOutcome(core, peer, job);
+  const { id, progress } = job;
+  peer.watches.add(id);
   // A wait from inside a job may cause a deadlock of steps, or let the job start on a kept unit.
   core.dispatchWanted ||= peer.fromJob !== null;
-  const subscribers = core.subscribers.get(jobId);
-  if (subscribers === undefined) core.subscribers.set(jobId, new Set([peer]));
+  const subscribers = core.subscribers.get(id);
+  if (subscribers === undefined) core.subscribers.set(id, new Set([peer]));
   else subscribers.add(peer);
+  // A report that the rate limit has delayed is about to reach all subscribers.
+  if (progress?.isWaiting === false) pushProgress(core, peer, id, progress.latest);
 }
 
 export function forgetWatches(core: Core, peer: Peer): void {
@@ -31,25 +38,16 @@ export function forgetWatches(core: Core, peer: Peer): void {
 
 /** Handles `watch`, which subscribes to existing jobs as `enqueue` with `watch: true` does to a new one. */
 export function watch(core: Core, peer: Peer, request: RequestOf<'watch'>): void {
-  const found: string[] = [];
+  const found: Job[] = [];
   const unknown: string[] = [];
-  const settled: Job[] = [];
-  const suspended: Job[] = [];
   for (const id of new Set(request.job_ids)) {
     const job = findJob(core, id);
     if (job === null || job === 'expired' || !mayAccess(core, peer, job)) unknown.push(id);
-    else {
-      found.push(id);
-      if (isFinal(job.state)) settled.push(job);
-      else watchJob(core, peer, id);
-      if (typeof job.suspension?.since === 'number') suspended.push(job);
-    }
+    else found.push(job);
   }
-  const fields = `,"job_ids":${JSON.stringify(found)},"unknown":${JSON.stringify(unknown)}`;
+  const fields = `,"job_ids":${JSON.stringify(found.map(({ id }) => id))},"unknown":${JSON.stringify(unknown)}`;
   reply(core, peer, 'watching', request.request_id, fields);
-  for (const job of settled) sendOutcome(core, peer, job);
-  // Repeat a suspended job's last progress, because it sends no more and a new watcher would not learn why.
-  for (const { id, progress } of suspended) if (progress !== null) pushProgress(core, peer, id, progress.latest);
+  for (const job of found) watchJob(core, peer, job);
 }
 
 function pushProgress(core: Core, peer: Peer, id: string, progress: string): void {
@@ -67,8 +65,16 @@ export function publishProgress(core: Core, job: Job, latest: string): void {
   else core.timers.at(next, () => flushProgress(core, job));
 }
 
-/** Sends a progress update that the rate limit has delayed, so that the job's outcome never overtakes it. */
-export function flushProgress(core: Core, { id, progress }: Job): void {
+/**
+ * Ends the progress of a run. A delayed report is sent now, so that the job's outcome never overtakes it. The latest one
+ * is forgotten, because it says nothing about the job's next run.
+ */
+export function endProgress(core: Core, job: Job): void {
+  flushProgress(core, job);
+  job.progress = null;
+}
+
+function flushProgress(core: Core, { id, progress }: Job): void {
   if (progress?.isWaiting !== true) return;
   progress.sentAt = core.now.mono;
   progress.isWaiting = false;
