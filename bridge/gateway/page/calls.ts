@@ -1,10 +1,11 @@
 /**
  * Sends the dashboard's requests to its gateway. All URLs are relative, so a proxy may serve the dashboard at any path.
  */
-import { DATABASE_TROUBLE, type Fleet } from '../src/core/fleet.ts';
+import type { Dashboard } from '../src/core/dashboard.ts';
+import { DATABASE_TROUBLE } from '../src/core/fleet.ts';
 
 /** The fleet's status as last received. `trouble` says why it is out of date, or is null. */
-export type Seen = Fleet & { readonly at: number; readonly trouble: string | null };
+export type Seen = Dashboard & { readonly at: number; readonly trouble: string | null };
 
 /** A request was refused, or got no response (status 0). The message is meant for display. */
 export class Refused extends Error {

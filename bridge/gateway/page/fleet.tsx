@@ -52,6 +52,7 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
   }, [find, isLong]);
 
   const { counts, taskQueue: queue, machines, revoked, work, failures, trouble } = seen;
+  const { quarantinedForTask = 0, queuedJobs = 0 } = seen;
   const at = now + skew;
   const isDown = lostAt !== undefined || Boolean(trouble);
   // The lists keep the rows of the previous search until the gateway answers.
@@ -60,10 +61,10 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
     <IsDown.Provider value={isDown}>
       <header>
         <h1>Fleet</h1>
-        <p>{counts === undefined ? !isDown && 'Connecting …' : summary(counts)}</p>
+        <p>{counts === undefined ? !isDown && 'Connecting …' : summary(counts, quarantinedForTask)}</p>
         <input
           type="search"
-          aria-label="Show only rows with this text"
+          aria-label="Show only rows with these words"
           placeholder="Find"
           maxLength={200}
           value={find}
@@ -78,7 +79,7 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
             <WithJobDetails>
               <WithCancel>
                 <InWork part={work} now={at} />
-                <Queue part={queue} now={at} />
+                <Queue part={queue} jobs={queuedJobs} now={at} />
                 <Machines part={machines} revoked={revoked} now={at} />
                 <Failures part={failures} now={at} />
                 <Jobs find={find.trim()} now={at} />
@@ -96,14 +97,15 @@ function lost(since: number, now: number): string {
   return `No connection to the gateway since ${at.toLocaleTimeString()} (${age(at.toISOString(), now)}). Trying again.`;
 }
 
-function summary(counts: Seen['counts']): string {
+function summary(counts: Seen['counts'], quarantinedForTask: number): string {
   const { online, paused, draining, faulty, quarantined, away, waiting, held } = counts;
   const resting = paused + draining - faulty;
   const machines = [
-    `${count(online, 'runner')} online`,
+    `${count(online - quarantinedForTask, 'runner')} online`,
     resting > 0 && `${resting} paused`,
     faulty > 0 && `${faulty} with a fault`,
     quarantined > 0 && `${quarantined} quarantined`,
+    quarantinedForTask > 0 && `${quarantinedForTask} quarantined for a task`,
     away > 0 && `${away} offline`,
   ];
   return `${machines.filter(Boolean).join(', ')}. ${count(held, 'job')} running, ${waiting.toLocaleString('en')} waiting.`;

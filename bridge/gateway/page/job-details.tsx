@@ -2,10 +2,11 @@
 import { type ComponentChildren, createContext, Fragment, type JSX } from 'preact';
 import { useContext, useEffect, useRef, useState } from 'preact/hooks';
 import type { FailureDetail, JobSummary } from '../src/core/history.ts';
+import { reasonOf, stateOf } from '../src/core/row-words.ts';
 import { read } from './calls.ts';
 import { membershipOf } from './groups.ts';
 import { usePolled } from './polling.ts';
-import { reasonOf, sequelOf, stateOf } from './words.ts';
+import { sequelOf } from './words.ts';
 
 export type Named = Pick<JobSummary, 'id' | 'name' | 'sender' | 'jobType' | 'executionId'> & {
   readonly task?: string | null;

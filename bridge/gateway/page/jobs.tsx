@@ -2,13 +2,14 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { JobPage, JobTotal } from '../src/core/history.ts';
+import { reasonOf, stateOf } from '../src/core/row-words.ts';
 import { read } from './calls.ts';
 import { CancelJob } from './cancel.tsx';
 import { grouped } from './groups.ts';
 import { JobName } from './job-details.tsx';
 import { usePolled } from './polling.ts';
 import { Cell, List } from './table.tsx';
-import { age, reasonOf, sequelOf, stateOf } from './words.ts';
+import { age, sequelOf } from './words.ts';
 
 const FILTERS = ['All', 'Waiting', 'Running', 'Finished', 'Succeeded', 'Failed', 'Cancelled'];
 const PAGE_SIZE = 25;
@@ -36,7 +37,7 @@ export function Jobs({ find, now }: { find: string; now: number }): JSX.Element 
       part={{ total: 0, list: value?.jobs ?? [] }}
       size={value === undefined ? '' : sizeOf(value)}
       empty={empty}
-      unmatched={empty}
+      mayCollapse={value !== undefined && next === null && cursor === '' && filter === 'All'}
       heads={{ Job: '27%', Runner: '15%', State: '10%', Reason: '33%', Age: '7%', '': '8%' }}
       row={(job) => (
         <tr key={job.id}>

@@ -1,12 +1,13 @@
 /** Renders the lists of running jobs, the queue, the runners and the recent failures. */
 import { Fragment, type JSX } from 'preact';
 import type { Failure, Machine, Part, Revoked, TaskQueueRow, Work } from '../src/core/fleet.ts';
+import { doing, quarantinedTasksOf, runnerStateOf } from '../src/core/row-words.ts';
 import { Act } from './act.tsx';
 import { CancelJob } from './cancel.tsx';
 import { grouped } from './groups.ts';
 import { JobName } from './job-details.tsx';
 import { Cell, List } from './table.tsx';
-import { advice, age, count, doing, pace, STATES, sequelOf, timeLeft } from './words.ts';
+import { advice, age, count, pace, sequelOf, timeLeft } from './words.ts';
 
 export function InWork({ part, now }: { part: Part<Work>; now: number }): JSX.Element {
   return (
@@ -45,11 +46,12 @@ export function InWork({ part, now }: { part: Part<Work>; now: number }): JSX.El
   );
 }
 
-export function Queue({ part, now }: { part: Part<TaskQueueRow>; now: number }): JSX.Element {
+export function Queue({ part, jobs, now }: { part: Part<TaskQueueRow>; jobs: number; now: number }): JSX.Element {
   return (
     <List
       title="Queue"
       part={part}
+      size={part.total === 0 ? '' : jobs.toLocaleString('en')}
       empty="No job is waiting."
       heads={{ 'Task or type': '59%', Target: '14%', Waiting: '9%', Oldest: '9%', Running: '9%' }}
       row={(row) => (
@@ -90,11 +92,13 @@ export function Machines({
       row={(machine) => {
         if (machine.state === 'revoked') return <RevokedRow key={machine.key} runner={machine} now={now} />;
         const { key, name, kind, orgId, isPaused, slots, jobs, doing: first, version, ffmpegVersion } = machine;
+        const tasks = machine.tasks.map((task) => task.name).join(', ');
         return (
           <tr key={key}>
             <Cell name="Name">
               <span title={key}>{name}</span>
               <small title={machine.labels.join(', ')}>{machine.labels.join(', ')}</small>
+              {tasks !== '' && <small title={tasks}>offers {tasks}</small>}
             </Cell>
             <Cell name="Organisation">{orgId ?? 'pool'}</Cell>
             <Cell name="State">
@@ -150,11 +154,14 @@ function RevokedRow({ runner, now }: { runner: Revoked; now: number }): JSX.Elem
 
 function State({ machine, now }: { machine: Machine; now: number }): JSX.Element {
   const { state, since, causes, offersNothing } = machine;
+  const isPartial = state === 'online' && quarantinedTasksOf(machine).length > 0;
+  const quarantinedAt = machine.tasks.flatMap(({ quarantine }) => quarantine?.since ?? []).sort()[0] ?? null;
   return (
     <>
       {(causes.length === 0 || state === 'away') && (
         <p>
-          <i class={offersNothing ? 'faulty' : state} /> {STATES[state]} <Since at={since} now={now} />
+          <i class={offersNothing ? 'faulty' : isPartial ? 'quarantined' : state} /> {runnerStateOf(machine)}{' '}
+          <Since at={isPartial ? quarantinedAt : since} now={now} />
         </p>
       )}
       {causes.map(({ code, text, isFault, since: at, until, note }) => (

@@ -20,7 +20,7 @@ export function List<T>({
   few = FEW,
   size,
   empty,
-  unmatched = 'Nothing here matches.',
+  mayCollapse = true,
   heads,
   row,
   groups,
@@ -32,8 +32,8 @@ export function List<T>({
   /** Replaces the number of rows beside the title. */
   size?: string;
   empty: string;
-  /** Replaces `empty` while Find has a text. */
-  unmatched?: string;
+  /** Whether the list shrinks to its title if no row matches Find. */
+  mayCollapse?: boolean;
   /** The name and width of each column. A column gets more only if a word would not fit, so the layout rarely shifts. */
   heads: Readonly<Record<string, string>>;
   row: (one: T) => ComponentChildren;
@@ -61,6 +61,13 @@ export function List<T>({
     ),
     ...group.rows.map(row),
   ];
+  if (isFiltered && mayCollapse && list.length === 0) {
+    return (
+      <section ref={section} aria-label={title} tabIndex={-1} class="collapsed">
+        <h2>{title}</h2> no match
+      </section>
+    );
+  }
   return (
     <section ref={section} aria-label={title} tabIndex={-1}>
       <div class="title">
@@ -83,7 +90,7 @@ export function List<T>({
       </div>
       {children}
       {list.length === 0 ? (
-        <p class="soft">{isFiltered ? unmatched : empty}</p>
+        <p class="soft">{empty}</p>
       ) : (
         <table>
           <thead>

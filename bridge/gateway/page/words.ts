@@ -1,6 +1,6 @@
-/** Formats times, counts, states and advice for the dashboard. */
-import type { Doing, Failure, Machine } from '../src/core/fleet.ts';
-import type { JobSummary, Sequel } from '../src/core/history.ts';
+/** Formats times, counts and advice for the dashboard. */
+import type { Failure } from '../src/core/fleet.ts';
+import type { Sequel } from '../src/core/history.ts';
 
 const UNITS: readonly (readonly [seconds: number, name: string])[] = [
   [86_400, 'd'],
@@ -28,24 +28,6 @@ export function count(number: number, one: string, many = `${one}s`): string {
   return `${number.toLocaleString('en')} ${number === 1 ? one : many}`;
 }
 
-export const STATES: Readonly<Record<Machine['state'], string>> = {
-  online: 'online',
-  paused: 'paused',
-  draining: 'draining',
-  quarantined: 'quarantined',
-  away: 'offline',
-};
-
-/** Describes a runner's current activity for a job. */
-export function doing({ state, op, stage }: Doing): string {
-  if (state === 'offered') return 'starting';
-  if (state === 'stopping') return 'stopping';
-  if (state === 'away') return 'runner offline';
-  if (state === 'lost') return 'lease lost, about to end';
-  if (op === null && stage === null) return 'idle';
-  return op === null || stage === null || op === stage ? (op ?? stage ?? '') : `${op}: ${stage}`;
-}
-
 /**
  * Formats the speed and the time left, such as `0.26x, 0:09 left`. It parses them from the runner's progress text,
  * because `progress` in ReelBolt's protocol has no field for these figures.
@@ -54,30 +36,6 @@ export function pace(detail: string | null): string {
   const [speed, left] = [/speed ([\d.]+)x/, /eta ([\d:]+)/].map((pattern) => pattern.exec(detail ?? '')?.[1]);
   if (speed === undefined) return detail ?? '';
   return `${Number(speed).toPrecision(2)}x${left === undefined ? '' : `, ${left} left`}`;
-}
-
-export function stateOf({ state, cancel, finishedAt, error }: JobSummary): string {
-  if (error?.code === 'handed_back') return 'handed back';
-  if (cancel !== null && finishedAt === null) return 'stopping';
-  return state === 'Queued' ? 'waiting' : state === 'Assigned' ? 'starting' : state.toLowerCase();
-}
-
-const CANCEL_CAUSES: Readonly<Record<string, string>> = {
-  cancelled: '',
-  abandoned: 'abandoned by its engine client',
-  execution_ended: 'its execution was ended',
-  session_timeout: 'it reached its time limit',
-  idle_timeout: 'it was idle for too long',
-  sender_revoked: 'its sender was revoked',
-};
-
-/** Why a job failed, waits or was cancelled. */
-export function reasonOf({ error, waiting, cancel }: JobSummary): string {
-  if (error?.code === 'handed_back') return `${error.message}. Nothing failed.`;
-  if (error !== null) return `${error.op ?? ''} ${error.code}: ${error.message}`.trim();
-  if (cancel?.by !== undefined) return cancel.by === 'timeout' ? 'for a timeout' : `by the ${cancel.by}`;
-  const why = cancel?.why ?? '';
-  return waiting?.message ?? CANCEL_CAUSES[why] ?? why;
 }
 
 export function sequelOf({ hasLaterAttempt, hasGoneElsewhere }: Sequel): string {
@@ -90,9 +48,13 @@ const BAD_INPUT =
   /^(?:invalid_args|no_video|no_audio|unknown_preset|input_(?:unreadable|incomplete|damaged|unsupported|too_large))$/;
 /** From this exit code on, the program could not start or was killed. */
 const SHELL_EXIT = 126;
+/** A shell's codes for a program that is not executable, or not found. */
+const CANNOT_START = ['exit_126', 'exit_127'];
 
 /** Returns what to do after a failure, but only as far as the attempt's own record shows the cause. */
-export function advice({ reason, code, machine, endedJob, hasLaterAttempt }: Failure): string {
+export function advice({ reason, code, machine, task, endedJob, hasLaterAttempt }: Failure): string {
+  if (task != null && CANNOT_START.includes(code))
+    return `Check ${machine ?? 'the runner'}: a program of this task is missing there, or cannot start.`;
   if (reason === 'runner' && (code === 'disk_full' || code.endsWith('_unavailable')))
     return `Check ${machine ?? 'the runner'}, for example with "reelhost doctor".`;
   if (reason !== 'input' || !endedJob || hasLaterAttempt) return '';

@@ -4,7 +4,8 @@
  */
 import type { ServerResponse } from 'node:http';
 import type { Context } from '../context.js';
-import { DATABASE_TROUBLE, type Question, viewOf } from '../core/fleet.js';
+import { dashboardOf } from '../core/dashboard.js';
+import { DATABASE_TROUBLE, type Question } from '../core/fleet.js';
 import type { FleetWatch } from '../fleet/fleet-watch.js';
 import type { Availability } from '../store/availability.js';
 import { DatabaseAway } from '../store/database.js';
@@ -54,7 +55,7 @@ export function sendUpdates(
       if (!(await isAllowed())) return void response.end('event: over\ndata: {}\n\n');
     }
     if (response.writableNeedDrain) return;
-    const view = viewOf(await fleet.now(), question);
+    const view = dashboardOf(await fleet.now(), question);
     // A database that is locked or full can still be read.
     send({ trouble: availability.isAway ? DATABASE_TROUBLE : null, ...view });
   };

@@ -10,8 +10,9 @@ import { gzipSync } from 'node:zlib';
 import type { AddressOf } from '../http/client-address.js';
 import { type HttpAnswer, HttpError, json, readRequest, writeAnswer } from '../http/http-answer.js';
 import { type ApiParts, internalRoute, questionOf } from '../http/internal-api.js';
-import { filterOf, listJobs } from '../http/jobs-api.js';
+import { listJobs } from '../http/jobs-api.js';
 import type { Mount } from '../options.js';
+import { jobFilterOf } from './job-filter.js';
 import { sendUpdates } from './live-updates.js';
 import { Login, requireOwnSite, SHORTEST_TOKEN } from './login.js';
 
@@ -119,7 +120,7 @@ export function pageOf(parts: PageParts, token: string): Mount {
     const search = new URLSearchParams(query);
     if (path === '/page/session') return writeAnswer(response, json(200, {}));
     if (path === '/page/events') return watch(request, response, search);
-    const filter = { ...filterOf(search), withoutHandedBack: search.get('state') === 'failed' };
+    const filter = jobFilterOf(search);
     if (path === `${API}/jobs`) writeAnswer(response, await listJobs(parts, search, undefined, filter));
     else writeAnswer(response, json(200, await parts.store.history.total(filter)));
   };

@@ -20,6 +20,8 @@ export interface JobFilter extends Readonly<Partial<Record<(typeof EXACT)[number
   readonly withoutHandedBack?: boolean;
   /** A text to search for in the name, ids, job type, task, runner or error, ignoring case. */
   readonly find: string | undefined;
+  /** A further condition, which is applied to the rows that a page examines. */
+  readonly keeps?: (job: ListedJob) => boolean;
 }
 
 export type ListedJob = Pick<
@@ -141,13 +143,15 @@ function planOf(filter: JobFilter): { conditions: string[]; key: string | undefi
       const failed = state === 'Failed' && filter.withoutHandedBack === true ? ` AND ${NOT_HANDED_BACK}` : '';
       return keyed.map((key) => `${index}state = '${state}'${key}${failed}`);
     });
-  const isComplete = filter.find === undefined && EXACT.every((name) => name === field || filter[name] === undefined);
+  const isSearch = filter.find !== undefined || filter.keeps !== undefined;
+  const isComplete = !isSearch && EXACT.every((name) => name === field || filter[name] === undefined);
   return { conditions, key: field === undefined ? undefined : filter[field], isComplete };
 }
 
 function matches(job: ListedJob, filter: JobFilter): boolean {
   const named = filter.name === job.nameForRunners ? { ...job, name: job.nameForRunners } : job;
   if (EXACT.some((name) => filter[name] !== undefined && filter[name] !== named[name])) return false;
+  if (filter.keeps?.(job) === false) return false;
   if (filter.find === undefined) return true;
   const { code, message } = JSON.parse(job.failure ?? '{}') as { code?: string; message?: string };
   const texts = [
