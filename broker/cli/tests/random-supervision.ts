@@ -2,14 +2,14 @@
  * Drives a simulated host through a seeded series of jobs, scripts, reloads, restarts, crashes and faults of the broker
  * and the disk, and ends it with a stop of some kind. host-properties.ts has the checks.
  */
-import { SAVE_MS } from '@reelhost/protocol/internal';
+import { SCRIPT_SAVE_MS } from '@reelhost/protocol/internal';
 import type { Patience } from '../src/client/host/patience.js';
 import { HostProperties } from './host-properties.js';
 import { JOB_OPTIONS, ONCE, taskOf, type Work } from './simulated-programs.js';
 
 const ACTIONS = 24;
 /** The time for the host to settle. It outlasts a temporary fault, and the stop of a component that ignores SIGTERM. */
-const SETTLE_MS = 15_000 + SAVE_MS;
+const SETTLE_MS = 15_000 + SCRIPT_SAVE_MS;
 /** The time within which a stop must end. A stop waits five minutes for each step whose executor cannot start. */
 const STOP_WITHIN_MS = 1_800_000;
 /** How long a full disk may hold up the jobs that a stop waits for. */

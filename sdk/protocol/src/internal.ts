@@ -37,7 +37,7 @@ export {
 export * from './progress-facts.js';
 export { readWorking } from './report-reader.js';
 export type { LeftoverPeriod } from './request-messages.js';
-export { SAVE_MS } from './save-time.js';
+export { SAVE_MS, SCRIPT_SAVE_MS } from './save-time.js';
 export { isZoneName } from './schedule-reader.js';
 export { commandLine, shellWord } from './shell-words.js';
 export { MAX_DISK_WAIT_MS } from './slow-disk.js';

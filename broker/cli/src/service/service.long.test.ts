@@ -101,14 +101,14 @@ describe('reelhost service install --print', () => {
     expect(Number(seconds)).toBeGreaterThanOrEqual(600 + 60 + 25);
   });
 
-  it('allows for the save of a queued command, even before the first one', () => {
+  it('allows for the save of a queued script and its step, even before the first one', () => {
     const limitOf = (text: string): number => {
       config(text);
       const { out } = reelhost('service', 'install', '--print', '--config', 'up.toml');
       return Number(/^TimeoutStopSec=(\d+)$/m.exec(out)?.[1]);
     };
     const ffmpeg = '[[executor]]\nname = "ffmpeg"\n';
-    expect(limitOf(ffmpeg) - limitOf(`${ffmpeg}[commands]\nenabled = false\n`)).toBe(30);
+    expect(limitOf(ffmpeg) - limitOf(`${ffmpeg}[commands]\nenabled = false\n`)).toBe(60);
   });
 });
 

@@ -251,17 +251,71 @@ describe.concurrent("a step's command exits only after the step's program", () =
 describe.concurrent('a script that is being ended', () => {
   const TRAP = "trap 'touch trapped; exit 1' TERM";
   const cancel = (owner: Owner, id: string) => owner.ask((client) => client.cancel(id));
+  async function afterCancel(owner: Owner, id: string, then: () => Promise<unknown>): Promise<void> {
+    await cancel(owner, id);
+    await sees(owner, 'saving');
+    await then();
+  }
+
+  const force = (owner: Owner) => owner.ok('restart', 'task script', '--now');
+  /** The save outlasts the second for which the command waits at a forced stop. */
+  const COPYING = `trap 'cp out copy; touch trapped; exit 1' TERM
+(trap '' TERM; ${gate('saving')}; sleep 2; touch go) &`;
 
   test.for([
-    ['a cancel', cancel],
-    ['a forced restart of its task', (owner: Owner) => owner.ok('restart', 'task script', '--now')],
-  ] as const)('by %s runs its trap, and its step still saves', async ([, end], { owner }) => {
+    ['a cancel', STEP, cancel],
+    ['a cancel, with a nested step,', `reelhost submit --no-outputs --step outer -- ${STEP}`, cancel],
+    ['a stop', STEP, (owner: Owner) => owner.ok('stop')],
+    ['its timeout', STEP, () => undefined],
+  ] as const)('by %s runs its trap after its step has saved', async ([cause, step, end], { owner }) => {
+    const config = cause === 'its timeout' ? 'timeout_sec = 25' : 'idempotent = true\nstop_sec = 1';
+    const { id } = await start(owner, `${COPYING} ${step}`, config);
+    await end(owner, id);
+    await sees(owner, 'trapped');
+    expect(read(owner, 'copy')).toBe('saved');
+  });
+
+  test('runs its trap after 30 s if its step goes on, and gets SIGKILL after 60 s', async ({ owner }) => {
+    // A handler's step cannot be killed, so only the command's own limit ends the wait.
+    async function endless(): Promise<null> {
+      owner.write('begun');
+      await sees(owner, 'trapped');
+      return null;
+    }
+    const options = { socketPath: owner.places.socket, onEvent: () => undefined, abortGraceMs: 600_000 };
+    const executor = createExecutor({ ...options, tasks: { endless } });
+    const trap = `trap 'touch trapped; sleep 600' TERM`;
+    const id = await submit(owner, `${trap}; ${gate('served')}; reelhost submit --step slow endless`);
+    await executor.start();
+    try {
+      owner.write('served');
+      await sees(owner, 'begun');
+      const cancelledAt = performance.now();
+      const cancelled = owner.ok('cancel', id);
+      await sees(owner, 'trapped');
+      expect(performance.now() - cancelledAt).toBeGreaterThan(30_000);
+      await cancelled;
+      await eventually(async () => expect((await owner.inspect(id)).stopping).toBeUndefined());
+      expect((await owner.run('follow', id)).err).toContain('still running 60 s after SIGTERM');
+    } finally {
+      await executor.stop({ graceMs: 0 });
+    }
+  });
+
+  test.for([
+    ['a forced restart of its task', force],
+    ['a cancel and then a forced restart', (owner: Owner, id: string) => afterCancel(owner, id, () => force(owner))],
+    [
+      'a cancel and then a crash of the broker',
+      (owner: Owner, id: string) => afterCancel(owner, id, () => withoutBroker(owner, () => sees(owner, 'trapped'))),
+    ],
+  ] as const)('by %s runs its trap at once, and its step still saves', async ([cause, end], { owner }) => {
     const { id, isRunning } = await start(owner, `${TRAP}; ${STEP}`);
     await end(owner, id);
     await Promise.all([sees(owner, 'trapped'), sees(owner, 'saving')]);
     await owner.ended(id);
     // This lets the broker see the end of the command once more.
-    await withoutBroker(owner, () => undefined);
+    if (!cause.includes('broker')) await withoutBroker(owner, () => undefined);
     expect(isRunning()).toBe(true);
     owner.write('go');
     await eventually(() => expect(read(owner, 'out')).toBe('saved'));
@@ -307,8 +361,7 @@ describe.concurrent('a script that is being ended', () => {
   test('gets the refusal of a step in its trap without a wait', async ({ owner }) => {
     const trap = "trap 'timeout 20 reelhost submit --step clean -- true || echo $? >trapped; exit 1' TERM";
     const { id } = await start(owner, `${trap}; ${STEP}`);
-    await cancel(owner, id);
+    await afterCancel(owner, id, async () => owner.write('go'));
     await eventually(() => expect(read(owner, 'trapped')).toBe('2'));
-    owner.write('go');
   });
 });

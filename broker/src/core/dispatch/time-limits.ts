@@ -1,6 +1,6 @@
 /** Starts, pauses and enforces the timeout of an execution. */
 
-import { SAVE_MS } from '@reelhost/protocol/internal';
+import { SCRIPT_SAVE_MS } from '@reelhost/protocol/internal';
 import { stopExecution } from '../jobs/executions.js';
 import type { Execution } from '../model/execution.js';
 import { setHeld, usedMs } from '../model/run-clock.js';
@@ -37,7 +37,7 @@ function timeLimitOver(core: Core, execution: Execution): void {
     execution.phase = 'stopping';
     stopExecution(core, execution, 'timeout');
     abortSteps(core, [...(execution.job.steps ?? [])], stepInterruption('its parent has timed out'));
-    const saveMs = isProgramRun(execution.terms, execution.job.definition.task) ? SAVE_MS : 0;
+    const saveMs = isProgramRun(execution.terms, execution.job.definition.task) ? SCRIPT_SAVE_MS : 0;
     if (execution.extension) return limitTime(core, execution, saveMs + core.settings.timeoutGraceMs);
   }
   const { job } = execution;

@@ -9,7 +9,7 @@
  */
 
 import type { ResumeEntry } from '@reelhost/protocol';
-import { SAVE_MS } from '@reelhost/protocol/internal';
+import { SCRIPT_SAVE_MS } from '@reelhost/protocol/internal';
 import { findSession } from '../lookup.js';
 import type { Execution } from '../model/execution.js';
 import { Hold } from '../model/hold.js';
@@ -134,7 +134,7 @@ export function awaitEnd(core: Core, hold: Hold, disconnectedSince = core.now.mo
   const leftMs = isAwaited({ ...terms, hasOutcome: undefined })
     ? Math.max(remainingGraceMs(core, hold), allowedMs - elapsedMs)
     : 0;
-  const saveMs = isProgramRun(terms, hold.task) ? SAVE_MS : 0;
+  const saveMs = isProgramRun(terms, hold.task) ? SCRIPT_SAVE_MS : 0;
   const until =
     (pid === null ? disconnectedSince : core.now.mono + Math.max(leftMs, saveMs)) + core.settings.resumeWindowMs;
   const poll = (): void => {

@@ -1,7 +1,7 @@
 /**
  * Defines the messages between `reelhost up` and the one process that serves all of its tasks, over Node's IPC channel.
  */
-import { SAVE_MS } from '@reelhost/protocol/internal';
+import { SCRIPT_SAVE_MS } from '@reelhost/protocol/internal';
 import type { TaskSettings } from './task-settings.js';
 
 /** The flag that makes `reelhost executor command` run as the shared process. */
@@ -10,7 +10,7 @@ export const SHARED_FLAG = '--shared';
 /** How long jobs may run on after `up` has died, if their `stop_sec` is longer. Their programs then get SIGTERM. */
 export const ORPHANED_GRACE_MS = 15_000;
 /** How long the shared process may outlive `up`: its jobs run on, save their work, and are reported. */
-export const ORPHANED_STOP_MS = ORPHANED_GRACE_MS + SAVE_MS + 5_000;
+export const ORPHANED_STOP_MS = ORPHANED_GRACE_MS + SCRIPT_SAVE_MS + 5_000;
 
 /** The message with which `up` tells the shared process to start serving one `[[task]]`. */
 export type TaskStart = {

@@ -1,7 +1,7 @@
 /** Follows a job's progress and waits for a cancelled job to stop, for `run`, `submit`, `wait` and `watch`. */
 import { setTimeout as wait } from 'node:timers/promises';
 import { stateDirOf } from '@reelhost/daemon/host/state-dir';
-import { SAVE_MS } from '@reelhost/protocol/internal';
+import { SCRIPT_SAVE_MS } from '@reelhost/protocol/internal';
 import type { BrokerClient, JobHandle, ProgressReport } from '@reelhost/sdk';
 import { inspect } from '../connect/connection.js';
 import { readUpStatus } from '../state-dir/status-file.js';
@@ -11,7 +11,7 @@ export const INTERRUPTED = 130;
 /** How long a command waits for the broker to confirm that a cancelled job has stopped. */
 export const CANCEL_WITHIN_MS = 10_000;
 /** How long a command waits in all for a cancelled job whose program may be saving its work. */
-export const SAVED_WITHIN_MS = SAVE_MS + 5_000;
+export const SAVED_WITHIN_MS = SCRIPT_SAVE_MS + 5_000;
 const POLL_MS = 50;
 
 /**

@@ -2,23 +2,24 @@
  * Makes a step's command end as its program would if the script had run that program directly.
  *
  * At SIGINT, SIGTERM or SIGHUP it cancels the step, and exits only after the step's program, which could otherwise
- * overwrite what the script's next command writes. If the script itself is being ended, the command exits soon instead,
- * because a shell runs its trap only afterwards. It then must not exit before the script has got its signal, because
- * the script would go on, or exit without its trap. The broker handles the command's death.
+ * overwrite what the script's next command writes. If the script itself is being ended, the command waits only while
+ * the script's executor leaves time for the trap, which a shell runs afterwards. It then must not exit before the script
+ * has got its signal, because the script would go on, or exit without its trap. The broker handles the command's death.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { stateDirOf } from '@reelhost/daemon/host/state-dir';
-import { endingSince } from '@reelhost/daemon/output/ending-marker';
+import { acceptExtension, endingSince } from '@reelhost/daemon/output/ending-marker';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
+import { SAVE_MS } from '@reelhost/protocol/internal';
 import { type BrokerClient, BrokerError, type JobHandle, type JobOutcome } from '@reelhost/sdk';
 import { enclosingJob } from '../caller/enclosing-job.js';
 
 /**
- * The longest wait for the reply to a cancel once the script is being ended, since the broker may be unavailable. A
- * forced stop gives a script 2 s to exit, and this is half of that.
+ * The longest wait for the reply to a cancel once the script has no time for its step, or the broker is gone. A forced
+ * stop gives a script 2 s to exit, and this is half of that.
  */
 const STOP_WITHIN_MS = 1_000;
-/** How long each cancel request waits for the step's program to exit. A script that is being ended waits for one. */
+/** How long each cancel request waits for the step's program to exit. Even a forced stop waits for one. */
 const EXIT_WITHIN_MS = 250;
 const POLL_MS = 50;
 /** The longest wait for the signal that ends the script. It is reached only if the script's executor hangs. */
@@ -29,6 +30,8 @@ export class StepSignals {
   #jobId = '';
   #isCancelled = false;
   #stopped: Promise<void> | undefined;
+  /** When this command stops waiting for the step's program, if the script is being ended. */
+  #waitsUntil: number | undefined;
   readonly #script = enclosingJob() ?? '';
 
   constructor(private readonly client: BrokerClient) {}
@@ -90,29 +93,47 @@ export class StepSignals {
   };
 
   async #stop(signal: NodeJS.Signals): Promise<void> {
-    await Promise.race([this.#awaitProgram(), this.#awaitMarker().then(() => wait(STOP_WITHIN_MS))]);
+    await Promise.race([this.#awaitProgram(), this.#awaitDeadline()]);
     this.#stopListening();
     process.kill(process.pid, signal);
   }
 
-  /** Cancels the step, and waits until its program has ended or the script is being ended. */
+  /** Cancels the step, and waits until its program has ended or the script has no more time for that. */
   async #awaitProgram(): Promise<'scriptEnds' | 'over'> {
     for (; ; await wait(POLL_MS)) {
       // An error ends the wait. Either the step has ended by itself, or the host is gone.
       const reply = await this.client.cancel(this.#jobId, { waitMs: EXIT_WITHIN_MS }).catch(() => undefined);
-      if (reply?.parentEnding === true) return 'scriptEnds';
-      if (reply?.stopped !== false) return 'over';
+      const scriptEnds = reply?.parentEnding === true;
+      if (reply?.stopped !== false || (scriptEnds && !this.#extendWait())) return scriptEnds ? 'scriptEnds' : 'over';
     }
   }
 
-  /** Waits until the script's executor has marked that it is ending the script. */
-  async #awaitMarker(): Promise<void> {
-    while (this.#endingSince() === undefined) await wait(POLL_MS);
+  /** Resolves when this command must exit for the script's trap, whether or not the broker has replied. */
+  async #awaitDeadline(): Promise<void> {
+    const mustExit = (): boolean =>
+      this.#endingSince() !== undefined && !(this.client.isConnected && this.#extendWait());
+    do {
+      while (!mustExit()) await wait(POLL_MS);
+      await wait(STOP_WITHIN_MS);
+    } while (!mustExit());
+  }
+
+  /** Takes the time that the script's executor offers for the step's save. Returns whether any is left. */
+  #extendWait(): boolean {
+    const outputDir = this.#outputDir();
+    if (outputDir === undefined || !acceptExtension(outputDir, this.#script)) return false;
+    this.#waitsUntil ??= performance.now() + SAVE_MS;
+    return performance.now() < this.#waitsUntil;
   }
 
   #endingSince(): number | undefined {
+    const outputDir = this.#outputDir();
+    return outputDir === undefined ? undefined : endingSince(outputDir, this.#script);
+  }
+
+  #outputDir(): string | undefined {
     const stateDir = stateDirOf(this.client.terms);
-    return stateDir === undefined ? undefined : endingSince(outputDirOf(stateDir), this.#script);
+    return stateDir === undefined ? undefined : outputDirOf(stateDir);
   }
 
   #stopListening(): void {

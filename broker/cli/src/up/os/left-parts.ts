@@ -10,7 +10,7 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { processMark } from '@reelhost/daemon/platform/processes';
-import { SAVE_MS } from '@reelhost/protocol/internal';
+import { SCRIPT_SAVE_MS } from '@reelhost/protocol/internal';
 import type { UpLog } from '../../client/state-dir/host-log.js';
 import type { UpPartStatus, UpStatus } from '../../client/state-dir/status-file.js';
 import { ORPHAN_LIFE_MS } from '../../config/parent-pipe.js';
@@ -43,7 +43,7 @@ function lives(part: UpPartStatus): part is LeftPart {
 
 /** The further time that a component's programs have to save their work. */
 function saveMsOf({ executor }: UpPartStatus): number {
-  return executor?.startsWith('task:') === true ? SAVE_MS : 0;
+  return executor?.startsWith('task:') === true ? SCRIPT_SAVE_MS : 0;
 }
 
 async function hurry(parts: readonly LeftPart[]): Promise<void> {

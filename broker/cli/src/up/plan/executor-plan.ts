@@ -14,7 +14,7 @@ import { placeholdersOf } from '@reelhost/daemon/tasks/command-task';
 import { OfferKeys } from '@reelhost/daemon/tasks/offer-keys';
 import { FLEET_FLAGS, type Offer } from '@reelhost/daemon/tasks/offers';
 import { MAX_SOCKET_PATH_BYTES } from '@reelhost/protocol';
-import { namesGpus, SAVE_MS } from '@reelhost/protocol/internal';
+import { namesGpus, SAVE_MS, SCRIPT_SAVE_MS } from '@reelhost/protocol/internal';
 import { withheldOffersOf } from '../../client/health/withheld-offers.js';
 import { COMMAND_FILE } from '../../command-file.js';
 import { bencherExecutor } from '../../config/bencher-table.js';
@@ -326,7 +326,7 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
     workingDir: dirname((host.config.source ?? host.config).file),
     isOurs: true,
     isShared: true,
-    stopWithinMs: base.stopWithinMs + SAVE_MS,
+    stopWithinMs: base.stopWithinMs + SCRIPT_SAVE_MS,
     cpuPriority: block.cpu_priority ?? host.config.guest.priority,
     ...(block.stop_signal && { stopSignal: block.stop_signal }),
   };

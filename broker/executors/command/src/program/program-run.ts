@@ -112,7 +112,7 @@ async function runProcess(
   // Merged output uses a single pipe, because only that keeps the order of the program's writes to its two streams.
   const pipeReaders = launch.mergeOutput === true ? [onStderr] : [readers.onStdout, onStderr];
   const [stdout, stderr] = await host.pipes.open(pipeReaders, job.log.warn, job.mustWait);
-  const ending = announceEnding(host, job);
+  const ending = announceEnding(host, job, client === undefined);
   const request: ChildRequest = {
     onStdout: readers.onStdout,
     onStderr,
@@ -136,6 +136,7 @@ async function runProcess(
       return saveMsOf(job, client !== undefined);
     },
     ...(host.forced && { force: { signal: host.forced, killAfterMs: FORCED_SAVE_MS } }),
+    extensionMs: ending.extensionMs,
     onKill: () => endSave?.(),
     leftovers: {
       get graceMs(): number {
@@ -149,7 +150,7 @@ async function runProcess(
         leftoversSince ??= Date.now();
       },
       onOverdue() {
-        ending.mark();
+        ending.mark(false);
         signalled = Date.now();
       },
     },
@@ -164,11 +165,11 @@ async function runProcess(
       const stateDir = client === undefined ? stateDirOf(job.terms) : undefined;
       if (stateDir !== undefined) endSampling = new PeakMemory(stateDir, job.jobId).watch(tree);
       endWatch = watch?.(tree, () => {
-        ending.mark();
+        ending.mark(false);
         stop('bound');
       });
       endStopSignal = host.stopSignal?.register(pid, tree, (signal) => {
-        ending.mark();
+        ending.mark(true);
         hasStopSignal = true;
         // Register the program with the guard again, this time without `terminatesAtCrash`. The program is now saving
         // its work, and a SIGTERM after a crash of this process could interrupt that.

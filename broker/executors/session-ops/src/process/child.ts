@@ -71,6 +71,8 @@ export interface ChildRequest {
   onStarted?: (pid: number, stop: (reason: StopReason) => void, tree: ProcessTree) => void;
   /** The time from SIGTERM to SIGKILL for all processes of a stopped run, even if the program exits before them. */
   killAfterMs?: number;
+  /** Called once when `killAfterMs` is over, and returns by how much SIGKILL is postponed. */
+  extensionMs?: () => number;
   /** Once this signal has fired, SIGKILL follows a SIGTERM, even an earlier one, within `killAfterMs`. */
   force?: { readonly signal: AbortSignal; readonly killAfterMs: number };
   /** Called when the tree gets SIGKILL. */
@@ -181,7 +183,7 @@ export async function runChild(request: ChildRequest, guardian?: Guardian): Prom
     // while it saves.
     if (request.terminatesAtCrash === true) guardian?.watch(pid, marker);
     terminate(tree);
-    deadline.start(request.killAfterMs ?? KILL_AFTER_MS);
+    deadline.start(request.killAfterMs ?? KILL_AFTER_MS, request.extensionMs);
   };
   const onAbort = (): void => stop('aborted');
   request.signal?.addEventListener('abort', onAbort, { once: true });

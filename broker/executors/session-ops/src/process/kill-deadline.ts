@@ -1,4 +1,4 @@
-/** Decides when a process tree that has got SIGTERM gets SIGKILL. The deadline can move closer, but never away. */
+/** Decides when a process tree that has got SIGTERM gets SIGKILL. */
 
 export class KillDeadline {
   hasPassed = false;
@@ -14,10 +14,18 @@ export class KillDeadline {
     private readonly kill: (afterMs?: number) => void,
   ) {}
 
-  /** Call this when the tree gets SIGTERM. */
-  start(graceMs: number): void {
+  /**
+   * Call this when the tree gets SIGTERM.
+   * @param extensionMs is called when `graceMs` is over, and returns the time to add. It postpones no forced SIGKILL.
+   */
+  start(graceMs: number, extensionMs?: () => number): void {
     const startedAt = performance.now();
-    this.#timers.push(setTimeout(() => this.#pass(graceMs), graceMs));
+    const extend = (): void => {
+      const moreMs = extensionMs?.() ?? 0;
+      if (moreMs === 0) this.#pass(graceMs);
+      else this.#timers.push(setTimeout(() => this.#pass(graceMs + moreMs), moreMs));
+    };
+    this.#timers.push(setTimeout(extend, graceMs));
     if (this.force === undefined) return;
     const { signal, killAfterMs } = this.force;
     const shorten = (): void => {
