@@ -10,6 +10,7 @@ export { Hold } from './model/hold.js';
 export type { HostProcess } from './model/identity.js';
 export {
   type ExecutionTerms,
+  executorLabelOf,
   hasFailed,
   Job,
   type JobDefinition,

@@ -3,6 +3,7 @@ import { JOB_STATES, quote } from '@reelhost/protocol';
 import { assumedSubmitter, type JobLabels, labelsOf, type Submitter } from '@reelhost/protocol/internal';
 import {
   type ExecutionTerms,
+  executorLabelOf,
   Hold,
   Job,
   type JobDefinition,
@@ -193,6 +194,7 @@ export function jobOf(row: JobRow): Job {
   const execution = row.execution === null ? null : executionOf(row.execution);
   job.startedAt = execution?.startedAt ?? null;
   job.lastUnits = execution?.terms.units;
+  job.lastExecutor = execution === null ? undefined : executorLabelOf(execution);
   // A job of 0.15.0 has no flag, nor has one that is older than its `[[task]]` table. The executor's name shows it.
   job.isPrivate = terms.isPrivate ?? execution?.terms.name === `task:${task}`;
   // A finished job's row still has its last execution, which must not be restored as running.
@@ -231,7 +233,8 @@ export function executionText(execution: StoredExecution | null): string | null 
   const { executionId, runtimeId, pid, extension, idempotent, startedAt, clock, terms } = execution;
   const { name, silenceMs, excused, needs, identity, mark, outlives, parent, hasCoordinated, hasOutcome } = terms;
   const isPlain = name === null && silenceMs === 0 && !excused && needs === null && !outlives;
-  const more = JSON.stringify(isPlain ? { identity, mark, parent, hasCoordinated, hasOutcome } : terms);
+  const { software } = terms;
+  const more = JSON.stringify(isPlain ? { software, identity, mark, parent, hasCoordinated, hasOutcome } : terms);
   const times = clock === null ? '' : `,${clock.since},${clock.heldAt}`;
   // Built by hand for speed, because every job needs it once. The broker makes execution ids, so they need no escaping.
   return `["${executionId}",${quote(runtimeId)},${pid},${extension},${idempotent},${startedAt},${more}${times}]`;

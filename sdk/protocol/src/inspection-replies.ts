@@ -327,6 +327,7 @@ const job = object(
     ...{ suspended_since: number, suspended_ms: number },
     used_units: record(list(text)),
     ...{ args: any, interruptions: number, timeout_ms: number, error: orNull(fields), stopping: flag },
+    executor: object({ name: text, software: maybeText, pid: maybeNumber }),
     submitter: text,
     session: object({ state: text, opened_at: maybeNumber, labels: fields }),
     progress,

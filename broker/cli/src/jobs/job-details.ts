@@ -22,6 +22,15 @@ export interface JobDetails {
   readonly attempt: number;
   /** The number of its last allowed attempt. It grows with `reelhost retry`. */
   readonly maxAttempts: number;
+  /** The executor of its latest attempt. Null if it has not run, or if the broker no longer knows. */
+  readonly executor: {
+    /** Its name in the configuration, or else the id that it gave itself. */
+    readonly name: string;
+    /** The name and version of its program. Null if it names none. */
+    readonly software: string | null;
+    /** Null if the broker knew no process for it. */
+    readonly pid: number | null;
+  } | null;
   /** The interruptions that count against `max_interruptions`. */
   readonly interruptions: number;
   readonly timeoutMs: number;
@@ -82,6 +91,7 @@ export async function readDetails(client: BrokerClient, id: string): Promise<Job
       queue: job.queue,
       attempt: job.attempt,
       maxAttempts: job.max_attempts,
+      executor: job.executor ?? null,
       interruptions: job.interruptions ?? 0,
       timeoutMs: job.timeout_ms ?? 0,
       priority: job.priority ?? 0,

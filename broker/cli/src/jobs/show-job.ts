@@ -277,6 +277,7 @@ function factLines(
     holds: unitTexts(job.units).join('; '),
     used: [...memory, ...gpuMemory, ...unitTexts(job.usedUnits)].join(', '),
     attempts: `${attempt} of ${Math.max(attempt, maxAttempts)}${interrupted}`,
+    executor: job.executor && executorText(job.executor),
     result: job.resultJson && (job.task.startsWith('reelhost.') ? brief(JSON.parse(job.resultJson)) : job.resultJson),
     [errorLabel]: error && `${error['type']}: ${String(error['message']).replaceAll('\n', ' ')}`,
     details: error?.['details'] !== undefined && brief(error['details']),
@@ -286,6 +287,10 @@ function factLines(
       ? [`${colors.dim(name)}${' '.repeat(11 - name.length)}${isWhole ? value : cut(value, VALUE_CHARS_SHOWN)}`]
       : [],
   );
+}
+
+function executorText({ name, software, pid }: NonNullable<JobDetails['executor']>): string {
+  return [name.replace(/^task:/, 'task '), software, pid !== null && `process ${pid}`].filter(Boolean).join(', ');
 }
 
 function unitTexts(units: JobDetails['units']): string[] {

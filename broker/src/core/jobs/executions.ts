@@ -4,7 +4,7 @@
  */
 
 import type { Execution } from '../model/execution.js';
-import { type Job, reservationOf } from '../model/job.js';
+import { executorLabelOf, type Job, reservationOf } from '../model/job.js';
 import { release } from '../model/session.js';
 import { type Core, isDead, push } from '../state.js';
 import { awaitEnd, hasStoppingSteps, keepLeftover, keepQueueSlot, releaseHold, takeHold } from './holds.js';
@@ -20,6 +20,7 @@ export function beginExecution(core: Core, execution: Execution): void {
   job.execution = execution;
   job.startedAt = execution.startedAt;
   job.lastUnits = execution.terms.units;
+  job.lastExecutor = executorLabelOf(execution);
   core.executions.set(execution.executionId, execution);
   if (connection !== null) connection.inFlight++;
   if (execution.terms.needs !== null) takeHold(core, execution);

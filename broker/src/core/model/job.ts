@@ -55,6 +55,8 @@ export interface JobError {
 export interface ExecutionTerms {
   /** The executor's name in the policy. */
   readonly name: string | null;
+  /** The name and version that the executor has given in `hello`. Absent in a journal of 0.16.0 or earlier. */
+  readonly software?: string | undefined;
   /** How long the executor may be silent; 0 for the broker's default. */
   readonly silenceMs: number;
   /**
@@ -122,6 +124,17 @@ export interface StoredExecution {
   /** How much of its timeout the execution has used. Null in a journal of 0.2.0 or earlier. */
   readonly clock: RunClock | null;
   readonly terms: ExecutionTerms;
+}
+
+/** The executor that has run an execution. `name` is its name in the policy, or else its runtime id. */
+export interface ExecutorLabel {
+  readonly name: string;
+  readonly software: string | null;
+  readonly pid: number | null;
+}
+
+export function executorLabelOf({ runtimeId, pid, terms }: StoredExecution): ExecutorLabel {
+  return { name: terms.name ?? runtimeId, software: terms.software ?? null, pid };
 }
 
 /** Derives the reservation id from the execution id, because Tay's protocol requires both. */
@@ -219,6 +232,8 @@ export class Job {
   startedAt: number | null = null;
   /** The named units of the last execution. The journal has them in that execution's terms. */
   lastUnits: ResourceUnits | undefined = undefined;
+  /** The executor of the last execution. The journal has it only while the job runs, and after its end. */
+  lastExecutor: ExecutorLabel | undefined = undefined;
   /** Null if the job was never suspended. */
   suspension: Suspension | null = null;
   /** Raw JSON of a completed job's result. Null if there is no result or only the journal has it. */

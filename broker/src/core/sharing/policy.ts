@@ -88,9 +88,9 @@ export function termsOf(
   const { name, identity, mark } = peer;
   const silenceMs = allowedSilenceMs(peer);
   const excused = isDraining(core, peer);
-  if (needs === null) return { name, silenceMs, excused, needs, identity, mark, parent, outlives: false };
-  const attributes = attributesOf(peer, job.definition.task);
-  return { name, silenceMs, excused, needs, identity, mark, parent, outlives: attributes['outlivesExecutor'] === true };
+  const software = peer.software ?? undefined;
+  const outlives = needs !== null && attributesOf(peer, job.definition.task)['outlivesExecutor'] === true;
+  return { name, software, silenceMs, excused, needs, identity, mark, parent, outlives };
 }
 
 /**
