@@ -1,4 +1,4 @@
-"""An executor whose handlers hang or grow."""
+"""An executor whose handlers hang, grow or spoil their process."""
 
 import asyncio
 import ctypes
@@ -14,6 +14,7 @@ import reelhost
 FOR_EVER_SEC = 600
 Args = dict[str, Any]
 leaked: list[bytes] = []
+faults: list[str] = []
 executor = reelhost.Executor(max_concurrency=2)
 
 
@@ -82,6 +83,19 @@ def leak(args: Args, job: reelhost.Job) -> int:
     result = pid(args, job)
     leaked.append(b"x" * (args["mib"] << 20))
     return result
+
+
+@executor.task("infer")
+def infer(args: Args, job: reelhost.Job) -> int:
+    if "refuse" in args:
+        raise reelhost.TaskError("bad_input", "this input is bad")
+    if "program" in args:
+        job.run([args["program"]])
+    if "spoil" in args:
+        faults.append("CUDA error: device-side assert triggered")
+    if faults:
+        raise RuntimeError(faults[0])
+    return os.getpid()
 
 
 @executor.task("call")

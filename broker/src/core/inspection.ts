@@ -29,6 +29,7 @@ import type { Peer } from './model/peer.js';
 import { sessionText } from './model/session.js';
 import { distinctUnits } from './model/shares.js';
 import { spaceView } from './new-work.js';
+import { spoiledView } from './peers/spoiled-executors.js';
 import type { JobPage } from './ports.js';
 import { inspectedSchedules } from './schedules/views.js';
 import { ENVELOPE_BYTES, LIMIT_KEYS } from './settings.js';
@@ -236,6 +237,7 @@ function statsText(core: Core): string {
   const steps: Record<string, number> = { ...finishedSteps };
   const awaited = new Set<string>();
   const stuck = stuckWork(core);
+  const spoiled = spoiledView(core);
   const needed = countNeededJobs(core, core.policy.startsOwnJobs);
   const neededByDrain = countNeededJobs(core, true);
   let waitingParts = 0;
@@ -257,6 +259,7 @@ function statsText(core: Core): string {
     in_flight: inFlight,
     held_slots: heldSlots(core),
     ...(stuck.length > 0 && { stuck_work: stuck }),
+    ...(spoiled.length > 0 && { spoiled }),
     host_taken:
       core.claims.some(({ needs }) => needs.exclusive) ||
       [...core.holds.values()].some(({ run }) => run.terms.needs?.exclusive),

@@ -12,7 +12,7 @@ import type { Hold, HoldWaiter } from './model/hold.js';
 import type { Job } from './model/job.js';
 import { type Needs, Policy } from './model/needs.js';
 import { Outages } from './model/outages.js';
-import type { ConnectionId, EndTally, OpLists, Peer, Servers, Standby } from './model/peer.js';
+import type { ConnectionId, EndTally, OpLists, Peer, Servers, Spoilage, Standby } from './model/peer.js';
 import { ReadyLanes } from './model/ready-lanes.js';
 import { RecentJobs } from './model/recent-jobs.js';
 import type { Registration, Resident } from './model/resident.js';
@@ -111,6 +111,8 @@ export class Core {
   readonly stoppedTooOften = new Set<Job>();
   /** How many jobs a named executor has finished since its supervisor last reported its exit. */
   readonly finishedJobs = new Map<string, number>();
+  /** The last series of unhandled exceptions in each executor, by name. */
+  readonly spoilage = new Map<string, Spoilage>();
   /** Sessions that are being closed and still have their directories. */
   readonly closing = new Set<Session>();
   /** Pinned sessions that have lost their executor and are not closed yet, oldest first. */

@@ -89,6 +89,8 @@ export interface ExecutorPolicy extends TaskPolicy {
    * lists the same op. Set it if a supervisor will restart the executor.
    */
   readonly keeps_ops?: boolean | undefined;
+  /** Its supervisor replaces it if `stats` lists it in `spoiled` as `replacing`. The broker then gives it no new job. */
+  readonly replaces_spoiled?: boolean | undefined;
   /**
    * Makes this a resident executor, whose process holds the resources in `uses` for its whole life. When the id
    * changes, the broker forgets the executor's tasks and has it started once, so that it registers them again.
@@ -239,6 +241,7 @@ const KEYS = {
     'standby_when_watched',
     'flushes_steps',
     'keeps_ops',
+    'replaces_spoiled',
     'resident_id',
     'start_id',
     'turn_ms',

@@ -262,6 +262,20 @@ const stats = object(
         blocking: flag,
       }),
     ),
+    /** The executors in which three jobs in a row have ended with an unhandled exception. Absent if there are none. */
+    spoiled: list(
+      object({
+        executor: text,
+        /**
+         * `replacing`, then `replaced`, and `recovered` once a job has succeeded. `failing`: its next process fails too.
+         * `in_session`: the process is kept, because it held a session.
+         */
+        state: text,
+        /** When the last of those jobs failed, in Unix milliseconds. */
+        at: number,
+        job_id: text,
+      }),
+    ),
     /** Work that holds a slot, but is not among the jobs of a connected executor. */
     held_slots: list(
       object({

@@ -33,5 +33,5 @@ it.each([
   ['plain', 'plain'],
   [null, 'null'],
 ])('describes the thrown value %j', (thrown, message) => {
-  expect(failure(thrown)).toEqual({ type: 'Error', message });
+  expect(failure(thrown)).toEqual({ type: 'Error', message, traceback: expect.stringContaining('no stack') });
 });

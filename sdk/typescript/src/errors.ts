@@ -161,11 +161,12 @@ function failureFields(thrown: unknown, withDetails: boolean, extension: boolean
       ...(withDetails ? detailsOf(thrown) : {}),
     };
   }
-  const traceback = tracebackOf(thrown, characters);
+  // A host recognises an unhandled exception by its traceback, so a thrown string or number needs one too.
+  const traceback = tracebackOf(thrown, characters) || 'the handler threw a value that has no stack';
   return {
     type: clip(thrown instanceof Error && thrown.name !== '' ? thrown.name : 'Error', 120),
     message: clip(messageOf(thrown), characters),
-    ...(traceback === '' ? {} : { traceback }),
+    traceback,
   };
 }
 

@@ -44,6 +44,8 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
   'up.part_silent': ({ part, silentMs }) => `${part} has not answered for ${seconds(silentMs)}; restarting it`,
   'up.part_overdue': ({ part, job }) =>
     `${part} still runs ${job} after its timeout; restarting it after its other jobs`,
+  'up.part_spoiled': ({ part, lastJob }) =>
+    `${part}: three jobs in a row ended with an unhandled exception, the last one ${short(lastJob)}; replacing it after its running jobs`,
   'up.part_too_large': ({ part, reason }) => `${part} ${reason}`,
   'up.part_given_up': ({ part, reason, retryMs }) =>
     retryMs === undefined

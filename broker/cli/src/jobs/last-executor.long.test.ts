@@ -4,7 +4,7 @@ import { expect } from 'vitest';
 import { eventually, test } from '../../tests/owner.js';
 
 const SDK = fileURLToPath(new URL('../../../../sdk/typescript/dist/index.js', import.meta.url));
-const PROGRAM = `import { createExecutor, defineTask, TaskError } from ${JSON.stringify(SDK)};
+const PROGRAM = `import { createExecutor, task as defineTask, TaskError } from ${JSON.stringify(SDK)};
 const [task, software] = process.argv.slice(2);
 const handler = () => {
   if (software === 'stt/1.0') throw new TaskError('too_old', 'this copy is too old');

@@ -18,6 +18,7 @@ import { versionWarnings } from '../client/health/host-version.js';
 import { ignoredTableWarnings } from '../client/health/ignored-tables.js';
 import { expectedExecutors, upTroubles, upWarnings } from '../client/health/part-troubles.js';
 import { unlessInJob } from '../client/health/setup-warnings.js';
+import { spoiledWarnings } from '../client/health/spoiled-executors.js';
 import type { Trouble } from '../client/health/trouble.js';
 import { locateHost } from '../client/host/locate-host.js';
 import { type BridgeName, type BridgeStatus, checkBridge } from '../client/state-dir/bridge-status.js';
@@ -118,6 +119,7 @@ export async function readHostStatus(options: PathOptions, gpusWithinMs?: number
   const warnings = [
     ...versionWarnings(broker.stats?.version, up),
     ...(up?.alive === true ? upWarnings(up, broker) : []),
+    ...spoiledWarnings(broker.stats),
     ...outagesOf(broker.activity?.running ?? []).map(outageWarning),
     ...unlessInJob(up?.alive === true ? await ignoredTableWarnings(up, stateDir) : []),
     ...unlessInJob(lostJournalWarnings(broker, stateDir)),

@@ -21,6 +21,7 @@ import { limitOf, timeoutOf } from '../model/run-limit.js';
 import { stepTitle } from '../model/step-record.js';
 import { Budget } from '../sharing/budget.js';
 import { noteHolders } from '../sharing/card-holders.js';
+import { freeSlots } from '../sharing/coordinators.js';
 import { type Demand, evictFor } from '../sharing/eviction.js';
 import { activeWaitersOf, dueAwaitedJobs, dueJobsAwaitedByAnyone, waitersOf } from '../sharing/nested-waits.js';
 import { termsOf } from '../sharing/policy.js';
@@ -284,6 +285,7 @@ function start(
   if (needs !== null) execution.terms = { ...execution.terms, ...takeResources(core, job, needs, budget) };
   const limit = limitOf(job, peer.rules);
   if (limit !== undefined) execution.terms = { ...execution.terms, limit };
+  execution.isPrefetched = freeSlots(core, peer) <= 0;
   beginExecution(core, execution);
   limitTime(core, execution, timeoutOf(execution));
   core.records.jobs.add(job);

@@ -138,7 +138,8 @@ function ruleBlocker(
   // If this executor is already being started for the job, treat the job as running, so no pause or drain blocks it.
   const hasBegun = job.isReserved && core.lanes.reserved.get(job)?.name === peer.name;
   if (!hasBegun && pausesOn(core, job, peer).length > 0) return 'paused';
-  if (sessionId !== null) return null;
+  // A spoiled executor holds no session, and a new one would be lost when the executor is replaced.
+  if (sessionId !== null) return peer.isSpoiled && awaitsSuccessor(core, peer) ? 'stopping' : null;
   if (ancestors.some(({ connection }) => connection === null)) return 'parent';
   if (ancestors.length > 0 && loanFault(core, ancestors, needs) !== undefined) return 'loan';
   const hold = hasBegun ? null : drainOrPauseBlocker(core, job, peer, ancestors);
@@ -177,7 +178,8 @@ export function drainOrPauseBlocker(
  * restarted before that job has ended.
  */
 function awaitsSuccessor(core: Core, peer: Peer): boolean {
-  if (peer.rules.draining !== true) return false;
+  // A stopping host replaces no spoiled executor.
+  if (peer.rules.draining !== true && (!peer.isSpoiled || core.policy.draining)) return false;
   return ![...core.executions.values()].some((run) => run.connection === peer && waitsForJobs(core, run));
 }
 

@@ -18,6 +18,8 @@ export class Execution implements StoredExecution {
   cause: string | null = null;
   /** The executor's last output before it died. */
   stderr: string | undefined;
+  /** Whether the job was sent while its executor had no free slot; not durable. */
+  isPrefetched = false;
   /** Whether its executor has reported `started`; not durable. */
   started = false;
   /**

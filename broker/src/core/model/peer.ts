@@ -49,6 +49,14 @@ export interface Standby {
   startTimer: Timer | null;
 }
 
+/** The last series of unhandled exceptions in an executor. See peers/spoiled-executors.ts. */
+export interface Spoilage {
+  readonly state: 'replaced' | 'recovered' | 'failing' | 'in_session';
+  /** When its last job failed, in UTC ms. */
+  readonly at: number;
+  readonly jobId: string;
+}
+
 /** The counts and ids of ended jobs that the next `jobs_ended` message will carry. */
 export type EndTally = Record<'done' | 'failed' | 'cancelled' | 'skipped' | 'last_ended_at', number> &
   Record<'job_ids' | 'session_ids', string[]>;
@@ -153,6 +161,10 @@ export class Peer {
   withdrawalTimer: Timer | null = null;
   /** Whether the executor gets no more jobs, usually because it is about to be stopped for standby or eviction. */
   isRetired = false;
+  /** The first jobs that have ended with an unhandled exception since the executor's last success. */
+  readonly unhandledJobs = new Set<string>();
+  /** Whether the executor waits for its supervisor to replace it. See peers/spoiled-executors.ts. */
+  isSpoiled = false;
   /** Whether this peer has no connection, and stands in for an executor on standby. */
   isPlaceholder = false;
 

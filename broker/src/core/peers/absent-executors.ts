@@ -23,6 +23,7 @@ import { renewTerms } from '../sharing/policy.js';
 import { endStandby, registryChanged, withdraw } from '../sharing/registry.js';
 import { reconcileStandby } from '../sharing/standby.js';
 import { after, type Core, log, loggedIds, type RequestOf, reply } from '../state.js';
+import { endSpoiledProcess } from './spoiled-executors.js';
 
 /**
  * How often to check whether a disconnected executor's process is alive, while the broker waits for it to reconnect.
@@ -110,6 +111,7 @@ export function executorExited(core: Core, supervisor: Peer, request: RequestOf<
   core.jobsAtExit.delete(name);
   // `reelhost up` sends no `executor_exited` when an executor goes on standby, so this one failed or is being replaced.
   endStandby(core, name);
+  endSpoiledProcess(core, name);
   for (const execution of core.executions.values()) {
     if (execution.terms.name !== name || !mayServe(core, supervisor, execution.job)) continue;
     execution.cause = reason;

@@ -25,6 +25,7 @@ import { withdraw } from '../sharing/registry.js';
 import { after, type Core, log, loggedIds, type RequestOf, refuse, reply } from '../state.js';
 import { failedStepsOf, repeatFailedSteps } from '../steps/step-replay.js';
 import { whyUnfinished } from '../steps/unfinished-steps.js';
+import { countFailure, countSuccess } from './spoiled-executors.js';
 import { countUnannouncedStop } from './unannounced-stops.js';
 
 export interface ReportIds {
@@ -156,6 +157,7 @@ export function reportSucceeded(core: Core, peer: Peer, request: RequestOf<'succ
   if (execution === null) return;
   const limit = peer.extension ? core.settings.extensionMaxResultBytes : core.settings.maxResultBytes;
   const text = `the result has ${resultBytes} bytes, ${limit} are allowed`;
+  countSuccess(core, peer);
   checkOwners(core, execution.job);
   const why = whyUnfinished(core, execution, request);
   const hasProgramFailed = programFailure(request.result.text) !== null;
@@ -186,7 +188,8 @@ export function reportFailed(core: Core, peer: Peer, request: Failed, errorBytes
   if (!execution.started && isRefusal(request.error)) takeRefusal(core, execution, peer, request.error);
   else if (isUnknown && core.now.mono < core.ownersAwayUntil) {
     endExecution(core, execution, { to: 'retryable', error, uncounted: true });
-  } else if (errorBytes <= limit) endFailed(core, execution, error, request.error.final === true);
+  } else if (countFailure(core, peer, execution, request.error)) endExecution(core, execution, { to: 'available' });
+  else if (errorBytes <= limit) endFailed(core, execution, error, request.error.final === true);
   else {
     const text = `the error has ${errorBytes} bytes, ${limit} are allowed`;
     endFailed(core, execution, brokerError('error_too_large', text), request.error.final === true);

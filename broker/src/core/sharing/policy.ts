@@ -60,7 +60,7 @@ export function identify(core: Core, peer: Peer): void {
 }
 
 export function isDraining(core: Core, peer: Peer): boolean {
-  return core.draining || core.policy.draining || peer.rules.draining === true;
+  return core.draining || core.policy.draining || peer.rules.draining === true || peer.isSpoiled;
 }
 
 /** The needs of a job on this executor, including those that the policy adds for its task and for the executor. */

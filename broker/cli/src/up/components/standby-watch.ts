@@ -7,7 +7,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { backoffMs } from '@reelhost/daemon/backoff';
 import { sandboxStrength } from '@reelhost/daemon/host/executor-fault';
 import { type Offer, offerStates } from '@reelhost/daemon/tasks/offers';
-import { OFFERS_TASK, type RuntimeView, SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
+import { OFFERS_TASK, type RuntimeView, type StatsView, SUPERVISOR_RUNTIME_ID } from '@reelhost/protocol/internal';
 import type { BrokerClient, RuntimeInfo } from '@reelhost/sdk';
 import { connect, inspect } from '../../client/connect/connection.js';
 import { OFFER_PARTS, type PartView } from '../../config/part.js';
@@ -22,6 +22,8 @@ type StandbyRequest = 'stop' | 'stay' | 'run';
 /** The callbacks through which {@link StandbyWatch} reports updates to `up` and asks about its components. */
 interface WatchDependencies {
   readonly onUpdate: () => void;
+  /** Receives the executors that the broker wants replaced. It may name one again, with the same `at`. */
+  readonly onSpoiled: (spoiled: NonNullable<StatsView['spoiled']>[number]) => void;
   readonly hasResidents: () => boolean;
   readonly parts: () => readonly PartView[];
 }
@@ -72,7 +74,7 @@ export class StandbyWatch {
     void this.#client?.close();
   }
 
-  async #follow(socket: string, { onUpdate, hasResidents, parts }: WatchDependencies): Promise<void> {
+  async #follow(socket: string, { onUpdate, onSpoiled, hasResidents, parts }: WatchDependencies): Promise<void> {
     for (let retries = 0; !this.#hasEnded; retries += 1) {
       let client: BrokerClient | undefined;
       try {
@@ -86,6 +88,9 @@ export class StandbyWatch {
           this.#runtimes = runtimes;
           this.#idleStarts = idleStarts;
           onUpdate();
+          if (parts().every(({ kind, isOurs }) => kind !== 'executor' || isOurs)) continue;
+          const { spoiled = [] } = (await inspect(client, 'stats')).data;
+          for (const each of spoiled) if (each.state === 'replacing') onSpoiled(each);
         }
       } catch {
         // Just reconnect. The supervisor restarts a failed broker, and reports if it cannot.

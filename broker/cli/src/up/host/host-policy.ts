@@ -58,5 +58,6 @@ function rulesOf(host: HostState, config: UpConfig, part: PartPlan, present: Par
     standby_tasks: host.unstarted.has(part.name) ? part.knownTasks : undefined,
     ...part.rules,
     ...(keepsOps && { keeps_ops: true }),
+    ...(!part.isOurs && { replaces_spoiled: true }),
   };
 }

@@ -1,7 +1,8 @@
 /**
- * Runs the host's background monitors: `[guest]`, `[notify]`, executor limits, standby and silent components. They keep
- * running while the host stops, and are reconfigured after a reload.
+ * Runs the host's background monitors: `[guest]`, `[notify]`, executor limits, standby, and silent or spoiled
+ * components. They keep running while the host stops, and are reconfigured after a reload.
  */
+import type { StatsView } from '@reelhost/protocol/internal';
 import { rereadGate } from '../../client/health/broker-status.js';
 import type { UpConfig } from '../../config/config.js';
 import { watchSilence } from '../components/silence-watch.js';
@@ -21,6 +22,8 @@ export class HostWatches {
   readonly #guest: GuestWatch;
   readonly #notifier: Notifier;
   readonly #standby: StandbyWatch | undefined;
+  /** When the broker last found each executor spoiled, so that one finding causes one replacement. */
+  readonly #spoiledAt = new Map<string, number>();
   #endSilenceWatch = (): void => {};
   #hasEnded = false;
 
@@ -29,6 +32,7 @@ export class HostWatches {
     const { socket, stateDir, broker } = host.plan.config;
     const deps = {
       onUpdate: () => this.followBroker(),
+      onSpoiled: this.#replaceSpoiled.bind(this),
       hasResidents: () => host.hasResidents,
       parts: () => supervisor.parts,
     };
@@ -75,6 +79,16 @@ export class HostWatches {
     this.#endSilenceWatch();
     this.#guest.end();
     this.#standby?.end();
+  }
+
+  #replaceSpoiled({ executor, at, job_id: jobId }: NonNullable<StatsView['spoiled']>[number]): void {
+    const { host, supervisor, log } = this.#pieces;
+    if (this.#spoiledAt.get(executor) === at) return;
+    this.#spoiledAt.set(executor, at);
+    const part = supervisor.parts.find((each) => each.executor === executor);
+    if (part === undefined || host.isStopping || host.leavesAfter(part.name) !== null) return;
+    log('warn', 'up.part_spoiled', { part: part.name, lastJob: jobId });
+    host.replace(part.name, 'all');
   }
 
   #reportResidents(): void {
