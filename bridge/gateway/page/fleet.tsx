@@ -9,6 +9,7 @@ import { WithJobDetails } from './job-details.tsx';
 import { Jobs } from './jobs.tsx';
 import { Failures, InWork, Machines, Queue } from './lists.tsx';
 import { Login, LogOut, logInByLink } from './login.tsx';
+import { Senders } from './senders.tsx';
 import { FEW, ListView } from './table.tsx';
 import { age, count } from './words.ts';
 
@@ -51,7 +52,7 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
     };
   }, [find, isLong]);
 
-  const { counts, taskQueue: queue, machines, revoked, work, failures, trouble } = seen;
+  const { counts, taskQueue: queue, machines, revoked, senders, work, failures, trouble } = seen;
   const { quarantinedForTask = 0, queuedJobs = 0 } = seen;
   const at = now + skew;
   const isDown = lostAt !== undefined || Boolean(trouble);
@@ -73,7 +74,7 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
         <LogOut done={loggedOut} />
       </header>
       <p role="status">{lostAt === undefined ? trouble : lost(lostAt, now)}</p>
-      {counts && queue && machines && revoked && work && failures && (
+      {counts && queue && machines && revoked && senders && work && failures && (
         <main class={isDown ? 'old' : ''}>
           <ListView.Provider value={{ isFiltered, long, setLong }}>
             <WithJobDetails>
@@ -81,6 +82,7 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
                 <InWork part={work} now={at} />
                 <Queue part={queue} jobs={queuedJobs} now={at} />
                 <Machines part={machines} revoked={revoked} now={at} />
+                <Senders part={senders} now={at} />
                 <Failures part={failures} now={at} />
                 <Jobs find={find.trim()} now={at} />
               </WithCancel>

@@ -182,7 +182,7 @@ function State({ machine, now }: { machine: Machine; now: number }): JSX.Element
   );
 }
 
-function Since({ at, now }: { at: string | null; now: number }): JSX.Element | null {
+export function Since({ at, now }: { at: string | null; now: number }): JSX.Element | null {
   if (at === null) return null;
   const date = new Date(at);
   const isToday = date.toDateString() === new Date(now).toDateString();

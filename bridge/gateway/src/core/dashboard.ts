@@ -3,6 +3,7 @@ import {
   type Failure,
   type Fleet,
   type Machine,
+  type Part,
   type Question,
   type Revoked,
   type Snapshot,
@@ -14,14 +15,28 @@ import { runnerIdOf } from './routing.js';
 import { doing, quarantinedTasksOf, runnerStateOf } from './row-words.js';
 import { hasWords, type Searched, searchedOfJob, wordsOf } from './search.js';
 
+/** A sender, with the numbers of its jobs that are queued (`waiting`) or assigned to a runner (`held`). */
+export interface SenderRow {
+  readonly id: string;
+  readonly name: string;
+  readonly orgId: string;
+  readonly state: 'active' | 'invited' | 'invitation expired' | 'revoked';
+  /** When the sender last made a request, to within a few seconds, or null if that is unknown. */
+  readonly seenAt: string | null;
+  readonly revokedAt: string | null;
+  readonly waiting: number;
+  readonly held: number;
+}
+
 export interface Dashboard extends Fleet {
+  readonly senders: Part<SenderRow>;
   /** The number of `online` runners that are quarantined for a task. Like `counts`, it ignores Find. */
   readonly quarantinedForTask: number;
   /** The number of waiting jobs in all rows of `taskQueue` that match Find. */
   readonly queuedJobs: number;
 }
 
-export function dashboardOf(snapshot: Snapshot, { find, most }: Question): Dashboard {
+export function dashboardOf(snapshot: Snapshot, allSenders: readonly SenderRow[], { find, most }: Question): Dashboard {
   const words = wordsOf(find);
   const matching = <T>(rows: readonly T[], searched: (row: T) => Searched): readonly T[] =>
     words.length === 0 ? rows : rows.filter((row) => hasWords(searched(row), words));
@@ -33,10 +48,12 @@ export function dashboardOf(snapshot: Snapshot, { find, most }: Question): Dashb
     work: matching(snapshot.work, ofWork),
     failures: matching(snapshot.failures, ofFailure),
   };
+  const senders = matching(allSenders, ofSender);
   const online = snapshot.machines.filter(({ state }) => state === 'online');
   return {
     ...viewOf(found, { find: '', most }),
     counts: viewOf(snapshot, { find: '', most: 0 }).counts,
+    senders: { total: senders.length, list: senders.slice(0, most) },
     quarantinedForTask: online.filter((machine) => quarantinedTasksOf(machine).length > 0).length,
     queuedJobs: found.taskQueue.reduce((sum, { waiting }) => sum + waiting, 0),
   };
@@ -66,6 +83,10 @@ function ofRunner(machine: Machine): Searched {
 
 function ofRevoked({ key, name, orgId, state }: Revoked): Searched {
   return { texts: [name, orgId, state], ids: [runnerIdOf(key)] };
+}
+
+function ofSender({ id, name, orgId, state }: SenderRow): Searched {
+  return { texts: [name, orgId, state], ids: [id] };
 }
 
 function ofWork(work: Work): Searched {

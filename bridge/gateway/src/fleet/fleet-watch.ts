@@ -5,6 +5,7 @@
  */
 
 import type { Context } from '../context.js';
+import type { SenderRow } from '../core/dashboard.js';
 import type { Snapshot } from '../core/fleet.js';
 import type { Candidate } from '../core/waiting.js';
 import type { Peer, Peers } from '../http/peers.js';
@@ -12,14 +13,10 @@ import type { Ops } from '../jobs/ops.js';
 import type { Runners } from '../runners/runners.js';
 import { GATEWAY_SILENT_MS, snapshotOf } from './fleet-snapshot.js';
 import type { Health } from './health.js';
+import { senderRows } from './sender-rows.js';
+import { SharedReading } from './shared-reading.js';
 import { type RunnerView, runnersView } from './views.js';
 
-const KEPT_MS = 1_000;
-/**
- * The maximum fraction of the gateway's time that is spent on building snapshots: the longer one takes to build, the
- * longer it is cached. This limits the load, because a large fleet is slow to read and anybody may request the metrics.
- */
-const MOST_OF_TIME = 0.1;
 const ANSWER_WITHIN_MS = 800;
 
 interface FleetWatchParts extends Context {
@@ -30,26 +27,23 @@ interface FleetWatchParts extends Context {
 }
 
 export class FleetWatch {
-  #latest: Promise<Snapshot> | undefined;
+  readonly #snapshot: SharedReading<Snapshot>;
+  /** Apart from the snapshot, because only the dashboard needs the senders. */
+  readonly #senders: SharedReading<readonly SenderRow[]>;
 
-  constructor(private readonly parts: FleetWatchParts) {}
+  constructor(private readonly parts: FleetWatchParts) {
+    this.#snapshot = new SharedReading(parts.clock, () => this.#make());
+    this.#senders = new SharedReading(parts.clock, () => senderRows(parts));
+  }
 
   /** Returns the cached snapshot, or builds a new one. @throws {DatabaseAway} */
   now(): Promise<Snapshot> {
-    if (this.#latest === undefined) {
-      const { clock } = this.parts;
-      const begun = performance.now();
-      const latest = this.#make();
-      this.#latest = latest;
-      const forget = (): void => {
-        if (this.#latest === latest) this.#latest = undefined;
-      };
-      latest.then(() => {
-        const keptMs = Math.max(KEPT_MS, (performance.now() - begun) / MOST_OF_TIME);
-        clock.at(clock.now() + keptMs, forget);
-      }, forget);
-    }
-    return this.#latest;
+    return this.#snapshot.now();
+  }
+
+  /** @throws {DatabaseAway} */
+  senders(): Promise<readonly SenderRow[]> {
+    return this.#senders.now();
   }
 
   /** The runners of all replicas. @throws {DatabaseAway} */
@@ -59,7 +53,8 @@ export class FleetWatch {
 
   /** Discards the cached snapshot, so that the next request sees a change at once. */
   changed(): void {
-    this.#latest = undefined;
+    this.#snapshot.discard();
+    this.#senders.discard();
   }
 
   async #make(): Promise<Snapshot> {

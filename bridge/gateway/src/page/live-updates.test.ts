@@ -33,7 +33,8 @@ function openStream() {
       await new Promise(setImmediate);
     }
   }
-  const parts = { clock, log: expect.unreachable, availability: stream.availability, fleet: { now: () => read(IDLE) } };
+  const fleet = { now: () => read(IDLE), senders: () => read([]) };
+  const parts = { clock, log: expect.unreachable, availability: stream.availability, fleet };
   sendUpdates(parts, response, { find: '', most: 10 }, () => read(true));
   return stream;
 }

@@ -55,7 +55,7 @@ export function sendUpdates(
       if (!(await isAllowed())) return void response.end('event: over\ndata: {}\n\n');
     }
     if (response.writableNeedDrain) return;
-    const view = dashboardOf(await fleet.now(), question);
+    const view = dashboardOf(await fleet.now(), await fleet.senders(), question);
     // A database that is locked or full can still be read.
     send({ trouble: availability.isAway ? DATABASE_TROUBLE : null, ...view });
   };

@@ -36,7 +36,7 @@ const HEADERS = {
 };
 /** The changes that the dashboard may make, as methods and paths of the internal API. */
 const ALLOWED =
-  /^(?:DELETE \/jobs\/[^/]+|(?:PUT|DELETE) \/runners\/[^/]+\/(?:pause|quarantine)|DELETE \/devices\/[^/]+)$/;
+  /^(?:DELETE \/jobs\/[^/]+|(?:PUT|DELETE) \/runners\/[^/]+\/(?:pause|quarantine)|DELETE \/(?:devices|senders)\/[^/]+)$/;
 const READABLE = /^\/page\/api\/jobs\/[^/]+$/;
 const API = '/page/api';
 const MOST_VIEWERS = 100;

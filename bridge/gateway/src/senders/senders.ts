@@ -30,6 +30,8 @@ export class Senders {
   /** The recently authenticated senders, by the hash of their token. */
   readonly #checked = new Map<string, Caller>();
   readonly #revoked = new Set<string>();
+  /** The ids of the senders whose token was checked since the last {@link look}. A request waits for no write. */
+  readonly #seen = new Set<string>();
 
   constructor(private readonly parts: Context & { readonly jobsInHand: JobsInHand }) {}
 
@@ -64,18 +66,22 @@ export class Senders {
     if (stored.revokedAt !== null) throw revokedError(stored);
     const caller = { id, name: stored.name, orgId: stored.orgId, tokenHash: hash, checkedAt, owned: new Set<string>() };
     this.#checked.set(hash, caller);
+    this.#seen.add(id);
     return caller;
   }
 
   /**
    * Reads the revoked senders from the database, and cancels their jobs, including any that a replica accepted before
-   * it learned of the revocation.
+   * it learned of the revocation. Then stores which senders this replica has seen.
    * @throws {DatabaseAway}
    */
   async look(): Promise<void> {
     const revoked = await this.parts.store.senders.revoked();
     for (const { id } of revoked) this.#revoked.add(id);
     for (const { id, hasJobs } of revoked) if (hasJobs) await this.#cancelJobs(id);
+    const seen = [...this.#seen];
+    this.#seen.clear();
+    await this.parts.store.senders.seen(seen, this.parts.clock.now());
   }
 
   /**

@@ -65,6 +65,7 @@ test.runIf(requires('postgres'))('every statement about jobs and sessions has it
   await senders.hasJob('sender', 'j');
   await senders.hasSession('sender', 'session');
   await senders.invite({ id: 'sender', name: 'laptop', orgId: 'org' }, 'code', now);
+  expect(await senders.activity(now)).toMatchObject([{ name: 'laptop', waiting: 0, held: 0 }]);
   await senders.revoke('sender', now);
   expect(await senders.revoked()).toEqual([{ id: 'sender', hasJobs: false }]);
   await jobs.cancelAllOf('sender', { reason: 'user', why: 'sender_revoked', deadline: now }, now);

@@ -122,6 +122,8 @@ const MIGRATIONS: readonly ((dialect: Dialect) => readonly string[])[] = [
     `CREATE INDEX timed_out_jobs ON runner_jobs (finished_at)
        WHERE state = 'Cancelled' AND (cancel_by = 'timeout' OR cancel_why = 'session_timeout')`,
   ],
+  // When the sender last made a request.
+  () => ['ALTER TABLE senders ADD COLUMN seen_at BIGINT'],
 ];
 
 /** Runs the missing migrations. @throws {Error} if a newer gateway has migrated the database */

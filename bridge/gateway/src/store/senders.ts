@@ -22,6 +22,14 @@ export interface StoredSender extends Sender {
   readonly revokedAt: number | null;
 }
 
+/** A sender with the numbers of its waiting and assigned jobs. */
+export interface SenderActivity extends Omit<StoredSender, 'tokenHash'> {
+  /** When the sender last joined or made a request, or null if no gateway has recorded that. */
+  readonly seenAt: number | null;
+  readonly waiting: number;
+  readonly held: number;
+}
+
 const COLUMNS = 'id, name, org_id, expires_at, token_hash, joined_at, revoked_at';
 
 export class SenderTable {
@@ -55,7 +63,7 @@ export class SenderTable {
   /** Stores the token's hash, if the invitation is still valid and unused. */
   async accept(codeHash: string, tokenHash: string, now: number): Promise<void> {
     await this.database.run([
-      `UPDATE senders SET token_hash = :tokenHash, joined_at = :now
+      `UPDATE senders SET token_hash = :tokenHash, joined_at = :now, seen_at = :now
        WHERE code_hash = :codeHash AND token_hash IS NULL AND revoked_at IS NULL AND expires_at > :now`,
       { codeHash, tokenHash, now },
     ]);
@@ -70,6 +78,27 @@ export class SenderTable {
   async list(): Promise<StoredSender[]> {
     const [rows = []] = await this.database.run([`SELECT ${COLUMNS} FROM senders ORDER BY expires_at, name`]);
     return rows.map((row) => fromRow(row));
+  }
+
+  /** Lists the senders by name, except those that were revoked before `since`. It reads no finished job. */
+  async activity(since: number): Promise<SenderActivity[]> {
+    const [rows = []] = await this.database.run([
+      `SELECT id, name, org_id, expires_at, joined_at, revoked_at, seen_at, coalesce(held, 0) AS held,
+         (SELECT count(*) FROM runner_jobs WHERE state = 'Queued' AND sender_id = senders.id) AS waiting
+       FROM senders LEFT JOIN (SELECT sender_id, count(*) AS held FROM runner_jobs WHERE state IN ${HELD}
+         GROUP BY sender_id) AS assigned ON assigned.sender_id = senders.id
+       WHERE revoked_at IS NULL OR revoked_at >= :since ORDER BY revoked_at IS NOT NULL, name, revoked_at`,
+      { since },
+    ]);
+    return rows.map((row) => fromRow({ ...row, waiting: Number(row['waiting']), held: Number(row['held']) }));
+  }
+
+  /** Records that these senders have just made a request. */
+  async seen(ids: readonly string[], now: number): Promise<void> {
+    // One statement for each sender, so that two replicas cannot lock the same rows in different orders.
+    for (const id of ids) {
+      await this.database.run(['UPDATE senders SET seen_at = :now WHERE id = :id', { id, now }, 'unflushed']);
+    }
   }
 
   /** Revokes a sender for good, or withdraws its invitation. Returns undefined if it is unknown. */
