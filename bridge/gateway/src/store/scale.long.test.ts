@@ -3,6 +3,8 @@ import { PostgresServer, requires, Scope } from '@reelhost/fixtures/harness';
 import pg from 'pg';
 import { afterEach, expect, test } from 'vitest';
 import { JOB_STATES } from '../core/transitions.js';
+import { AttemptTable } from './attempts.js';
+import { FleetTable } from './fleet.js';
 import { HistoryTable } from './history.js';
 import { openPostgres } from './postgres.js';
 import { openSqlite } from './sqlite.js';
@@ -167,4 +169,24 @@ test.each(PAGES)('SQLite lists $what from $index', async (page) => {
   expect(steps.join('\n')).toContain(page.index);
   // These two indexes hold only unfinished jobs.
   expect(steps.filter((step) => /^SCAN runner_jobs(?! USING INDEX (held|waiting)_jobs)/.test(step))).toEqual([]);
+});
+
+test('SQLite finds the attempts of a key, and the jobs that have timed out, from their indexes', async () => {
+  const database = scope.use(openSqlite(undefined));
+  await Store.open(database, 'one', 10, Date.now());
+  const steps = [];
+  const run = async (...statements) => {
+    const plans = await database.run(...statements.map(([text, values]) => [`EXPLAIN QUERY PLAN ${text}`, values]));
+    steps.push(...plans.flat().map(({ detail }) => detail));
+    return [];
+  };
+  const explaining = { dialect: database.dialect, run };
+  const attempts = new AttemptTable(explaining);
+  await attempts.sequels(['a'], ['b']);
+  await attempts.cancelKey('key', 'a', 0);
+  await attempts.isCancelled('key');
+  expect(steps.filter((step) => /^SCAN (runner_jobs|job|later)\b/.test(step))).toEqual([]);
+  await new FleetTable(explaining).read(0);
+  for (const index of ['attempts', 'cancelled_keys', 'failed_jobs', 'timed_out_jobs'])
+    expect(steps.join('\n')).toContain(`INDEX ${index}`);
 });
