@@ -37,8 +37,10 @@ export interface GatewayJob extends Readonly<Record<string, unknown>> {
   readonly error: Problem | null;
   /** Why the job is still queued. Null if it is not. */
   readonly waiting: { readonly message: string } | null;
-  /** Whether it has failed or was cancelled, and its work has gone on in a newer job. */
+  /** Whether a newer job is another attempt at its work. */
   readonly hasLaterAttempt: boolean;
+  /** Whether the newest attempt is on another runner. A gateway of 0.16.0 does not say. */
+  readonly hasGoneElsewhere?: boolean;
 }
 
 export interface DetailedJob extends GatewayJob {
@@ -98,7 +100,8 @@ function stateOf({ state, cancel, finishedAt, error }: GatewayJob): string {
 
 function reasonOf(job: GatewayJob): string {
   // The note comes first, because a list cuts long reasons.
-  return [job.hasLaterAttempt && 'gone on elsewhere', causeOf(job)].filter(Boolean).join('; ');
+  const sequel = job.hasGoneElsewhere === true ? 'gone on elsewhere' : 'has a later attempt';
+  return [job.hasLaterAttempt && sequel, causeOf(job)].filter(Boolean).join('; ');
 }
 
 function causeOf({ error, waiting, cancel }: GatewayJob): string {

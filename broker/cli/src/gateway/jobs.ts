@@ -30,11 +30,14 @@ export interface GatewayJobsOptions extends GatewayLocation, Partial<Readonly<Re
 }
 
 type Query = Record<string, string>;
+/** `alsoCancelled` is present if the job has a key, by which the gateway cancels its other attempts. */
+type Cancelled = Pick<GatewayJob, 'cancel'> & { readonly alsoCancelled?: readonly string[] };
 type Page = { jobs: GatewayJob[]; next: string | null };
 
 const DEFAULT_LIMIT = 50;
 const MAX_PAGE_SIZE = 500;
 const UUID_LENGTH = 36;
+const LATER_ATTEMPTS = '; the cancel applies to its later attempts';
 
 export async function gatewayJobs(id: string | undefined, options: GatewayJobsOptions): Promise<number> {
   if ((options.limit ?? 1) < 1) throw usage('--limit must be at least 1');
@@ -113,13 +116,14 @@ async function cancellable(query: Query, options: GatewayJobsOptions): Promise<G
 }
 
 async function cancel(jobs: readonly GatewayJob[], options: GatewayJobsOptions): Promise<void> {
-  const cancelled: string[] = [];
+  const ids = new Set<string>();
   for (const { id, finishedAt } of jobs) {
-    const path = `/jobs/${id}?by=operator`;
-    const after = finishedAt === null ? await askGateway<GatewayJob>(options, 'DELETE', path) : undefined;
-    if (after?.cancel == null) printNotice(`${id} has already finished`);
-    else cancelled.push(id);
+    const { cancel, alsoCancelled } = await askGateway<Cancelled>(options, 'DELETE', `/jobs/${id}?by=operator`);
+    if (finishedAt === null && cancel !== null) ids.add(id);
+    else printNotice(`${id} has already finished${alsoCancelled === undefined ? '' : LATER_ATTEMPTS}`);
+    for (const other of alsoCancelled ?? []) ids.add(other);
   }
+  const cancelled: string[] = [...ids];
   if (options.json === true)
     printJson({
       schema: 'reelhost.gateway-jobs-cancelled/1',
