@@ -84,6 +84,7 @@ const MISTAKES: readonly (readonly [string, string])[] = [
   ['leaves child processes', 'child-process'],
   ['ends only the program itself', 'child-process'],
   ['ignores SIGTERM', 'stop-without-broker'],
+  ['drops its results at SIGTERM', 'stop-with-result'],
   ['ignores its parent', 'parent-ends'],
   ['forgets a busy report', 'busy-broker'],
   ['lists nothing', 'kept-report'],

@@ -226,7 +226,7 @@ function greeted(message) {
     } else if (job.state === 'finished' && wanted.has(id)) deliver(job);
   }
   const tasks = Object.keys(TASKS).map((name) => `conformance.${name}.v1`);
-  if (!is('registers nothing')) send('register_tasks', { tasks });
+  if (!is('registers nothing') && !stopping) send('register_tasks', { tasks });
 }
 
 function replied(message) {
@@ -273,7 +273,6 @@ function receive(message) {
 const reader = new TextDecoder('utf-8', { fatal: true });
 let pending = Buffer.alloc(0);
 function dial() {
-  if (stopping) return;
   if (!is('keeps half a message')) pending = Buffer.alloc(0);
   const socket = connect(process.env.TAY_SOCKET_PATH);
   link = socket;
@@ -347,6 +346,9 @@ async function stop() {
     }
     await new Promise((resolve) => setTimeout(resolve, 200));
   }
+  const until = Date.now() + (is('drops its results at SIGTERM') ? 0 : Number(process.env.REELHOST_STOP_GRACE_MS ?? 0));
+  while (Date.now() < until && [...jobs.values()].some(({ state }) => state === 'finished'))
+    await new Promise((resolve) => setTimeout(resolve, 20));
   process.exit(is('wrong exit code') ? 1 : 0);
 }
 

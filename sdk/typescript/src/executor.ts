@@ -83,9 +83,9 @@ export interface Executor {
   start(): Promise<void>;
   /**
    * Stops the executor. It takes no more jobs, lets running ones go on for `graceMs` (default `stopGraceMs`), and then
-   * fires their abort signals. Within another 4 s it delivers the jobs' reports and disconnects. A job that does not
-   * end in time is interrupted, not failed: if it is idempotent, it runs again. A handler must not await this, because
-   * it would wait for its own job.
+   * fires their abort signals. A job's outcome waits as long for a broker that is away. Within another 4 s the executor
+   * delivers the remaining reports and disconnects. A job that does not end in time is interrupted, not failed: if it
+   * is idempotent, it runs again. A handler must not await this, because it would wait for its own job.
    */
   stop(options?: { readonly graceMs?: number | undefined }): Promise<void>;
   /** Adds or replaces a task; jobs already running are not touched. */

@@ -40,8 +40,8 @@ export const DEFAULT_STOP_GRACE_MS = 10_000;
 /** How long a handler may take to end after its abort signal, in milliseconds. */
 export const DEFAULT_ABORT_GRACE_MS = 10_000;
 /**
- * How long `stop` waits, after the jobs have ended, for the broker to accept all reports, in milliseconds. The wait is
- * shorter if the stop's grace period is shorter, and longer if the executor stops in order to restart.
+ * How long `stop` waits for the broker to accept the reports that are left after the grace period, in milliseconds. The
+ * wait is shorter if that period was shorter, and longer if the executor stops in order to restart.
  */
 const REPORT_GRACE_MS = 1_000;
 
@@ -76,6 +76,7 @@ export class LocalExecutor implements Executor, LinkOwner {
   #helloId = '';
   #lastRequest = 0;
   #isRestarting = false;
+  #isGraceOver = false;
   /**
    * The task whose removal has left this executor without any. The removal is repeated after a reconnect, because the
    * broker may have missed it.
@@ -145,7 +146,10 @@ export class LocalExecutor implements Executor, LinkOwner {
       options.graceMs ?? this.#options.stopGraceMs ?? hostSettings().stopGraceMs ?? DEFAULT_STOP_GRACE_MS,
       MAX_GRACE_MS,
     );
-    const interrupt = (): void => this.#runs.perform(table.abandon('stopping'));
+    const interrupt = (): void => {
+      this.#isGraceOver = true;
+      this.#runs.perform(table.abandon('stopping'));
+    };
     if (this.state === 'stopped' || this.state === 'stopping') {
       if (graceMs === 0) interrupt();
       else if (this.#isRestarting) setTimeout(interrupt, graceMs).unref();
@@ -156,8 +160,9 @@ export class LocalExecutor implements Executor, LinkOwner {
     tasks.clear();
     if (this.#link.phase === 'up') this.#sendTaskKeys('unregister_tasks', withdrawn);
     this.#runs.perform(table.stopCoordinators());
-    // Do not wait for handlers that ignore their abort signal, because only the end of this process can end them.
-    await this.#until(() => table.unfinished === stuck.size, graceMs);
+    // Do not wait for handlers that ignore their abort signal, because only the end of this process can end them. An
+    // outcome has the whole grace period to reach a broker that is away.
+    await this.#until(() => table.unfinished === stuck.size && (this.#isGraceOver || !table.hasOutcomes), graceMs);
     interrupt();
     await Promise.all(this.#runs.saves);
     await this.#until(() => table.unfinished === stuck.size, Math.min(this.#abortGraceMs, STOPPING_GRACE_MS) + 100);

@@ -55,6 +55,9 @@ export async function serve(options: Options, log: Logger): Promise<void> {
       return await runBenchmark(host, await prepare(args, host, options, context), context);
     } finally {
       running = undefined;
+      // End the endless grace period of a stop, or the outcome would wait that long for a broker that is gone.
+      if (executor.state === 'stopping')
+        setTimeout(() => void executor.stop({ graceMs: 0 }), STOP_GRACE_MS + WITHDRAWAL_NOTICE_MS).unref();
     }
   };
 

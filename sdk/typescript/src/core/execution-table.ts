@@ -107,6 +107,12 @@ export class ExecutionTable {
     return count;
   }
 
+  /** Whether a job's result or error awaits the broker's reply. An interruption is neither. */
+  get hasOutcomes(): boolean {
+    for (const { report } of this.#entries.values()) if (report && report.type !== 'interrupted') return true;
+    return false;
+  }
+
   /** Executions that have not ended, or whose report is not accepted. */
   get size(): number {
     return this.#entries.size;
