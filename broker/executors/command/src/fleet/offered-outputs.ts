@@ -2,7 +2,7 @@
  * Prepares the files that an offered task has written for the `publish` op. It follows no link, so no other file of
  * this host is sent.
  */
-import { open, readdir, rename } from 'node:fs/promises';
+import { type FileHandle, open, readdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MAX_DEPTH } from '@reelhost/daemon/cache/pins';
 import { removeTree } from '@reelhost/daemon/fs/folder-tree';
@@ -58,35 +58,59 @@ export async function collectOutputs(
   return { outputs, ignored: shortList(ignored) };
 }
 
+/** A finished task, whose printed output is collected. */
+export interface EndedTask {
+  readonly jobId: string;
+  readonly outcome: JobOutcome;
+  readonly isCommand: boolean;
+  /** The bytes that the sender accepts beside the task's output files. */
+  readonly roomBytes: number;
+}
+
 /**
- * Collects the task's warnings, the end of its standard error, and its standard output if the job's outcome holds only
- * a part of that output.
+ * Collects the task's warnings, the end of its standard error, and its standard output.
+ *
+ * A command's standard output is a value. It is sent only if the outcome holds just a part of it, and only whole. An
+ * executor's is a log, which must not fail a job that has succeeded, so it is cut to fit, with a warning.
  */
 export async function collectStreams(
   { sessionDir, home }: RunPlace,
-  jobId: string,
-  outcome: JobOutcome,
+  { jobId, outcome, isCommand, roomBytes }: EndedTask,
   terms: TaskContext['terms'],
 ): Promise<Pick<TaskReply, 'stdout' | 'stderr' | 'warnings'>> {
   const outputDir = outputDirOf(stateDirOf(terms) ?? '');
   const { stdoutBytes } = fieldsOf(outcome.state === 'completed' ? outcome.result : outcome.error.details);
+  const mostBytes = !isCommand ? Math.max(0, roomBytes) : stdoutBytes === undefined ? 0 : Number.POSITIVE_INFINITY;
   const stdout = { path: `${home}/stdout`, bytes: 0 };
-  const file = stdoutBytes === undefined ? undefined : await open(join(sessionDir, stdout.path), 'wx', 0o600);
   const tail = new TailBuffer(STDERR_TAIL_BYTES);
+  let file: FileHandle | undefined;
+  let lack: string | undefined;
   try {
     for (const part of readOutput(outputDir, jobId)) {
+      if (part.kind === 'gap') lack ??= 'the runner has not kept all that the task printed';
       if (part.kind !== 'bytes') continue;
-      if (part.stream === 'stderr') tail.feed(part.bytes);
-      else {
-        await file?.appendFile(part.bytes);
-        stdout.bytes += part.bytes.length;
+      if (part.stream === 'stderr') {
+        tail.feed(part.bytes);
+        continue;
       }
+      const bytes = part.bytes.subarray(0, mostBytes - stdout.bytes);
+      if (bytes.length < part.bytes.length) lack = 'the end of standard output is missing: it exceeds max_output_bytes';
+      if (bytes.length === 0) continue;
+      file ??= await open(join(sessionDir, stdout.path), 'wx', 0o600);
+      await file.appendFile(bytes);
+      stdout.bytes += bytes.length;
     }
   } finally {
     await file?.close();
   }
-  const stderr = redactLine(Buffer.from(alignStart(tail.bytes())).toString());
-  return { stderr, warnings: readJobWarnings(outputDir, jobId), ...(stdout.bytes === stdoutBytes && { stdout }) };
+  let stderr = redactLine(Buffer.from(alignStart(tail.bytes())).toString());
+  const warnings = [...readJobWarnings(outputDir, jobId)];
+  if (!isCommand && lack !== undefined) {
+    stderr += `${/[^\n]$/.test(stderr) ? '\n' : ''}reelhost: ${lack}\n`;
+    warnings.push(lack);
+  }
+  const isSent = file !== undefined && (!isCommand || stdout.bytes === stdoutBytes);
+  return { stderr, warnings, ...(isSent && { stdout }) };
 }
 
 /**

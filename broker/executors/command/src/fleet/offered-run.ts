@@ -83,7 +83,12 @@ export async function runOffered(
     if (breach !== undefined) throw breach;
     const files =
       end.exitCode === 0 && (await collectOutputs(place, request.out && outNameOf(request.out), fingerprints));
-    const streams = await collectStreams(place, step.jobId, outcome, job.terms);
+    const roomBytes = (files ? files.outputs : []).reduce(
+      (room, { file }) => room - (file?.bytes ?? 0),
+      bounds.fileBytes,
+    );
+    const ended = { jobId: step.jobId, outcome, isCommand: offer.isCommand === true, roomBytes };
+    const streams = await collectStreams(place, ended, job.terms);
     await flushRun(place);
     return { ...end, ...files, ...streams, ...(offer.isCommand && { isCommand: true }) } as JsonObject;
   } catch (cause) {

@@ -80,9 +80,10 @@ export class SentOutput {
    * Writes the standard output and standard error from a finished task's reply to the job's output, and logs the
    * latter.
    */
-  write({ resultJson, error, stderr }: TaskReply): void {
+  write({ resultJson, error, stderr, stdout: fetched }: TaskReply): void {
     const { stdout, stdoutBytes } = fieldsOf(error === undefined ? JSON.parse(resultJson) : error.details);
-    if (typeof stdout === 'string' && stdoutBytes === undefined) this.#files?.write('stdout', Buffer.from(stdout));
+    if (typeof stdout === 'string' && stdoutBytes === undefined && fetched === undefined)
+      this.#files?.write('stdout', Buffer.from(stdout));
     this.#files?.write('stderr', Buffer.from(stderr));
     this.#endsWithinLine = /[^\n]$/.test(stderr);
     const log = new StderrLog(this.job.log.info);
