@@ -21,6 +21,7 @@ import { loadSqlite } from '../client/state-dir/lock-database.js';
 import { readSkippedSteps, skippedStepsText } from '../client/steps/step-replays.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { lastOutputRun } from '../logs/job-output.js';
+import { changedInputRefusals } from './changed-inputs.js';
 import { type JobViews, readViews } from './dependency-order.js';
 import type { Change, ListedCommand } from './edit-file.js';
 import { retryAll } from './retry.js';
@@ -61,7 +62,8 @@ export async function applyEdits(client: BrokerClient, edits: readonly Edit[]): 
     const steps = new Map(
       await inBatches(entries, async ({ id }) => [id, await readSkippedSteps(client, id)] as const),
     );
-    const { retried, refusals } = await retryAll(client, entries).finally(() => settleRetried(client, ended));
+    const changed = changedInputRefusals(stateDir, entries, steps);
+    const { retried, refusals } = await retryAll(client, entries, changed).finally(() => settleRetried(client, ended));
     const wasEnded = new Set(ended.map(({ id }) => id));
     return edits.map(({ job: { id, view }, argv }) => {
       const isChanged = isDeepStrictEqual(readOrderedCommand(stateDir, id)?.argv, argv);

@@ -31,6 +31,7 @@ import { print, printJson, printJsonText, printNotice } from '../terminal/termin
 import { follow } from '../wait/follow.js';
 import { endOf } from '../wait/job-end.js';
 import { OutcomeSpool } from '../wait/outcome-spool.js';
+import { changedInputRefusals } from './changed-inputs.js';
 import { inDependencyOrder, readViews } from './dependency-order.js';
 import { renewValues } from './retry-orders.js';
 
@@ -61,10 +62,12 @@ export async function retry(ids: readonly string[], options: RetryOptions): Prom
     return ExitCode.done;
   }
   return withTaskHost({ ...options, isBatch: jobs.length > 1 }, async (client, releaseHost) => {
-    await renewValues(client, jobs);
     // Read the finished steps before the retry, because a running job soon adds new ones.
     const skipped = new Map(await inBatches(jobs, async ({ id }) => [id, await readSkippedSteps(client, id)] as const));
-    const { retried, refusals } = await retryAll(client, jobs);
+    const changed = changedInputRefusals(requireStateDir(client), jobs, skipped);
+    const unchanged = jobs.filter(({ id }) => !changed.has(id));
+    await renewValues(client, unchanged);
+    const { retried, refusals } = await retryAll(client, jobs, changed);
     releaseHost();
     for (const [id, revived] of retried) {
       const steps = skipped.get(id) ?? { done: [], failed: [] };
@@ -120,10 +123,15 @@ function printEncodeOutcome(id: string, outcome: JobOutcome, kind: PrintOptions[
     printOutcome(id, outcome, { kind, isLogShown: false, summary: isTerminal ? 'stdout' : 'stderr' });
 }
 
-/** Retries the jobs, and prints nothing. @returns the dependents revived with each job, and the reasons for refusals */
+/**
+ * Retries the jobs, and prints nothing.
+ * @param refused the reasons for which some of the jobs must stay as they are
+ * @returns the dependents revived with each job, and the reasons for refusals
+ */
 export async function retryAll(
   client: BrokerClient,
   jobs: readonly JobEntry[],
+  refused: ReadonlyMap<string, string>,
 ): Promise<{ retried: Map<string, readonly string[]>; refusals: Map<string, string> }> {
   const retried = new Map<string, readonly string[]>();
   const refusals = new Map<string, string>();
@@ -134,7 +142,7 @@ export async function retryAll(
     if (revived.has(job.id)) return;
     try {
       const why = isLocal(job)
-        ? (stepRefusal(job, 'retry') ?? encodeRefusal(client, job))
+        ? (stepRefusal(job, 'retry') ?? refused.get(job.id) ?? encodeRefusal(client, job))
         : 'only the server or program that sent it can do that';
       if (why !== undefined) return void refusals.set(job.id, why);
       const reply = await client.retry(job.id);

@@ -59,6 +59,7 @@ import {
   refuseReplacedInputs,
   refuseTakenOutputs,
 } from './local/refusals.js';
+import { noteInputs, noteUncheckedInputs } from './local/step-inputs.js';
 import { existing, linkFiles, placeInputs, prepareFolder } from './local/work-folder.js';
 import type { MediaServices } from './ops/services.js';
 import type { ShownFile } from './sandbox/sandbox.js';
@@ -120,6 +121,7 @@ async function runOrder(coordinator: Coordinator): Promise<JsonObject> {
     if (order.unchecked && typeof order.chunkSec === 'number')
       coordinator.inOnePiece('--unchecked runs the command as typed');
     await disks.wait([order.cwd]);
+    await noteUncheckedInputs(job, disks);
     const isChanged = watchChanges();
     const { report, ...end } = await runAsTyped(job);
     if (end.exitCode !== 0) throw failure(end.exitCode, end.stderrTail);
@@ -213,6 +215,7 @@ async function runRenamed(coordinator: Coordinator, scratch: string, checkInput:
     checkInput();
     const run = { ...runIn(folder, coordinator, links, shown), keepsFiles: recording !== undefined };
     const command = { verdict, renamed, shown, links, run };
+    noteInputs(job, command, scratch);
     const end = await encode(coordinator, command, checkInput);
     const stderrTail = withTypedNames(end.stderrTail, renamed);
     if (end.exitCode !== 0) {

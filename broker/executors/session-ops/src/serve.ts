@@ -69,7 +69,7 @@ export interface SessionExecutor<Own extends object = object, Table extends Opti
  * socket can submit a job.
  */
 export type LocalContext = Pick<TaskContext, 'jobId' | 'terms' | 'signal' | 'progress'> &
-  Partial<Pick<TaskContext, 'executionId' | 'attempt' | 'timeoutMs' | 'units' | 'cards'>>;
+  Partial<Pick<TaskContext, 'executionId' | 'attempt' | 'timeoutMs' | 'units' | 'cards' | 'stepRules'>>;
 
 /** What `open` receives. */
 export interface ExecutorHost<Table extends OptionTable = OptionTable> {
@@ -287,12 +287,12 @@ function localDefinition<Own extends object>(
   return {
     idempotent: true,
     handler: (_args, context) => {
-      const { jobId, executionId, attempt, terms, signal, timeoutMs, units, cards } = context;
+      const { jobId, executionId, attempt, terms, signal, timeoutMs, units, cards, stepRules } = context;
       const progress = holdAware(context.progress.bind(context));
       const own = withStepRules(services, context);
       // The job's id selects its order, and another user can choose any id.
       if (context.isForeign) throw new TaskError('not_local', "only the host's owner can submit this task");
-      const localContext = { jobId, executionId, attempt, terms, signal, timeoutMs, progress, units, cards };
+      const localContext = { jobId, executionId, attempt, terms, signal, timeoutMs, progress, units, cards, stepRules };
       return logged({}, context, services, log, () => local.run(localContext, own));
     },
   };

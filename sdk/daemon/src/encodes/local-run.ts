@@ -159,7 +159,7 @@ export function markOf({ size, mtimeNs }: BigIntStats): string {
 
 const FOLDER = 'orders';
 /** The files that go with a job's order. `log` and `stdout` are those of earlier releases. */
-const JOB_FILES = ['token', 'log', 'stdout', 'report', 'finished', 'steps', 'kept', 'json'] as const;
+const JOB_FILES = ['token', 'log', 'stdout', 'report', 'finished', 'steps', 'kept', 'inputs', 'json'] as const;
 const JOB_ID = /^[0-9a-f]{32}$/;
 
 /** Writes an order before its job is enqueued. @throws the error of the file system */

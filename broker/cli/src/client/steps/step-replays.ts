@@ -2,7 +2,7 @@
  * Builds the messages about a job's replayed steps. The user needs them, because the broker cannot know whether the
  * recorded results are still valid.
  */
-import type { JobView } from '@reelhost/protocol/internal';
+import { type JobView, LOCAL_RUN_TASK } from '@reelhost/protocol/internal';
 import { count } from '../../terminal/amounts.js';
 import { plain } from '../../terminal/terminal.js';
 import type { Broker } from '../connect/connection.js';
@@ -19,6 +19,8 @@ export interface SkippedSteps {
   readonly done: readonly string[];
   /** The steps whose failure is replayed, because the script had continued after them before it was interrupted. */
   readonly failed: readonly string[];
+  /** The finished encodes, also those within other steps. */
+  readonly encodes?: readonly { readonly id: string; readonly name: string }[];
 }
 
 export async function readSkippedSteps(client: Broker, id: string): Promise<SkippedSteps> {
@@ -31,6 +33,9 @@ export async function readSkippedSteps(client: Broker, id: string): Promise<Skip
   return {
     done: namesOf(outermost.filter(hasSucceeded)),
     failed: namesOf(outermost.filter((step) => !hasSucceeded(step))),
+    encodes: skipped
+      .filter((step) => step.task === LOCAL_RUN_TASK && hasSucceeded(step))
+      .map(({ id = '', step_path: path = [] }) => ({ id, name: stepName(path) })),
   };
 }
 

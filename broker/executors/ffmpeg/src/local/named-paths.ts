@@ -58,7 +58,7 @@ export async function waitForNamedPaths(
 }
 
 /** Makes a path absolute without normalising it, because `..` after a link leads to the parent of its target. */
-function absolute(typed: string, base: string): string {
+export function absolute(typed: string, base: string): string {
   const name = typed.replace(/^file:/, '');
   return isAbsolute(name) ? name : `${base}/${name}`;
 }
