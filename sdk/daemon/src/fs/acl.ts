@@ -4,11 +4,14 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { constants, type Stats } from 'node:fs';
 import { type FileHandle, lstat, open, unlink } from 'node:fs/promises';
+import { isOnSmb } from '../platform/smb.js';
 import { listAttributes, readAttribute, removeAttribute, writeAttribute } from '../syscalls/extended-attributes.js';
 import { type AclEntry, aclOfMode, decodeAcl, encodeAcl, forOtherGroup, withUser } from './acl-entries.js';
 
 const ACCESS_ACL = 'system.posix_acl_access';
 const DEFAULT_ACL = 'system.posix_acl_default';
+/** The permissions that an SMB server has for a file. The client shows them neither in the mode nor in the list of names. */
+const SMB_ACL = 'system.cifs_acl';
 /** Privileges and signatures belong to the old content, and the other names are forms of an ACL or a disk's own data. */
 const NOT_COPIED = /^(?:security\.(?:capability|ima|evm)$|system\.posix_acl_|trusted\.SGI_|afs\.)/;
 
@@ -37,6 +40,22 @@ export async function copyAcl(source: AclSource, target: FileHandle, isSameGroup
 }
 
 /**
+ * Gives `target` the permissions that an SMB server has for the file `source`. Does nothing on other disks.
+ * @returns false if the server refuses that
+ */
+export async function copySmbAcl(source: string, target: FileHandle): Promise<boolean> {
+  if (!(await isOnSmb(source))) return true;
+  try {
+    const wanted = await readAttribute(source, SMB_ACL);
+    if (wanted === undefined || (await readAttribute(target, SMB_ACL))?.equals(wanted)) return true;
+    await writeAttribute(target, SMB_ACL, wanted);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/**
  * Gives the user `uid` the owner's rights in `mode`, which is the mode of `target`, as far as the mask allows. The mask
  * stays, because a wider one would also widen other entries. Does nothing on a disk without ACLs.
  */
@@ -51,7 +70,7 @@ export async function grantFormerOwner(target: FileHandle, uid: number, mode: nu
 
 /** Whether a file is known to have no extended attribute, and so no ACL. */
 export async function lacksAttributes(path: string): Promise<boolean> {
-  if (process.platform !== 'linux') return false;
+  if (process.platform !== 'linux' || (await isOnSmb(path))) return false;
   try {
     // Some file systems leave the ACL out of the list.
     return (await listAttributes(path)).length === 0 && (await aclOf(path)) === undefined;

@@ -4,7 +4,7 @@
  */
 import { constants } from 'node:fs';
 import { type FileHandle, open, realpath, stat } from 'node:fs/promises';
-import { copyAcl, grantFormerOwner } from './acl.js';
+import { copyAcl, copySmbAcl, grantFormerOwner } from './acl.js';
 import { throwIfDiskError } from './disk-errors.js';
 
 let hasWarned = false;
@@ -42,7 +42,7 @@ export async function inheritPermissions(
   await file.chown(old.uid, -1).catch(() => undefined);
   const now = await file.stat();
   if (now.uid !== old.uid) await grantFormerOwner(file, old.uid, now.mode & 0o777);
-  return now.uid === old.uid && now.gid === old.gid && (now.mode & 0o777) === wanted;
+  return (await copySmbAcl(path, file)) && now.uid === old.uid && now.gid === old.gid && (now.mode & 0o777) === wanted;
 }
 
 /** Returns the mode of a file whose ACL could not be copied. It warns of the first file to which others lose access. */
