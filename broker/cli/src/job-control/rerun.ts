@@ -12,6 +12,7 @@ import {
   readNextCommand,
   readOrderedEnvironment,
 } from '@reelhost/daemon/commands/command-order';
+import { hasUnreadInput } from '@reelhost/daemon/commands/unread-input';
 import { LOCAL_RUN_TASK } from '@reelhost/daemon/encodes/local-run-task';
 import { commandLine, labelsOf } from '@reelhost/protocol/internal';
 import type { BrokerClient, EnqueueRequest, JobHandle } from '@reelhost/sdk';
@@ -68,6 +69,8 @@ interface Rerun {
   /** The request for the new job. Its `after` still names the old jobs. */
   readonly request: EnqueueRequest;
   readonly order: Order | undefined;
+  /** Whether the job's submitter had input that it did not pass on. */
+  readonly leavesInput: boolean;
   /** What an encode has in place of `order`. */
   readonly encode?: Command | undefined;
   /** Notes for the user about what differs from the first run. */
@@ -138,7 +141,8 @@ async function submit(client: BrokerClient, plan: Rerun, newJobs: ReadonlyMap<st
   const after = plan.request.after?.map((id) => newJobs.get(id)?.jobId ?? id);
   const request = { ...plan.request, ...(after && { after }) };
   if (plan.encode !== undefined) return enqueueJob(client, await writeOrder(client, plan.encode, newJobId(), request));
-  return withOrder(client, plan.order, (send) => send((id) => enqueueJob(client, { ...request, ...(id && { id }) })));
+  const enqueue = (id?: string): Promise<JobHandle> => enqueueJob(client, { ...request, ...(id && { id }) });
+  return withOrder(client, plan.order, (send) => send(enqueue), plan.leavesInput);
 }
 
 async function planRerun(
@@ -182,7 +186,8 @@ async function planRerun(
     );
     if (isCommand) await serveCommands(client, {});
     const warnings = facts?.warning === undefined ? [] : [`warning: ${facts.warning}`];
-    return { request, order, encode, notes: [...ofDependencies, ...notes, ...warnings] };
+    const leavesInput = hasUnreadInput(job.id);
+    return { request, order, leavesInput, encode, notes: [...ofDependencies, ...notes, ...warnings] };
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
     throw new CommandError(error.code, `${shortId(job)} cannot run again: ${error.message}`, { cause: error });
@@ -206,7 +211,12 @@ function repeatCommand(stateDir: string, id: string, attempt: number, flags: Rer
   return { terms: { args: {}, retries: command.retries }, ...orderOf(stateDir, id, renewed, flags) };
 }
 
-function orderOf(stateDir: string, id: string, command: OrderedCommand, flags: RerunFlags): Omit<Rerun, 'request'> {
+function orderOf(
+  stateDir: string,
+  id: string,
+  command: OrderedCommand,
+  flags: RerunFlags,
+): Omit<Rerun, 'request' | 'leavesInput'> {
   const changes = readEnvFlags(flags.env);
   refuseDescriptors(Object.values(changes.templates));
   const kept = readOrderedEnvironment(stateDir, id);

@@ -1,5 +1,6 @@
-/** Reads the input of `submit --stdin`, which is copied for the job. */
+/** Reads the input of `submit --stdin`, which is copied for the job, and notices input that is not passed on. */
 import { accessSync, constants, createReadStream, existsSync, fstatSync, statSync } from 'node:fs';
+import { pendingInput } from '@reelhost/daemon/syscalls/pending-input';
 import type { Step } from '../client/steps/step-request.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { formatBytes } from '../terminal/amounts.js';
@@ -43,15 +44,29 @@ export function stepStdinFrom(file: string, { name, parent }: Step): AsyncIterab
 }
 
 /**
- * Warns that a step without `--stdin` does not receive this standard input. It reads nothing, because the input may
- * belong to a `while read` loop around the step.
+ * Returns whether input waits on this standard input, for a submission without `--stdin`. It reads nothing, because the
+ * input may belong to a `while read` loop around this command. A step is warned if input may still arrive.
  */
-export function warnOfDroppedInput({ name, parent }: Step): void {
+export function hasWaitingInput(step: Step | undefined): boolean {
   const input = fstatSync(0);
-  // A socket counts as input because ksh uses sockets for pipes. Outside a job it does not count, because the idle
+  if (!input.isFIFO() && !input.isSocket() && !(input.isFile() && input.size > 0)) return false;
+  const pending = pendingIfKnown();
+  // A socket counts as a pipe because ksh uses sockets for pipes. Outside a job it does not count, because the idle
   // input that sshd or Node gives a program is a socket too.
-  if (input.isFIFO() || (input.isFile() && input.size > 0) || (input.isSocket() && parent !== undefined))
-    printNotice(`warning: step "${name}" does not get this standard input; pass it with --stdin -, or add </dev/null`);
+  if (step !== undefined && pending === 'open' && (!input.isSocket() || step.parent !== undefined))
+    printNotice(
+      `warning: step "${step.name}" does not get this standard input; pass it with --stdin -, or add </dev/null`,
+    );
+  return pending === 'waiting';
+}
+
+function pendingIfKnown(): ReturnType<typeof pendingInput> {
+  try {
+    return pendingInput(0);
+  } catch {
+    // `doctor` reports it if koffi cannot be loaded.
+    return 'open';
+  }
 }
 
 export function stdinTooLarge(): CommandError {

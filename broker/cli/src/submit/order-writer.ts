@@ -16,6 +16,7 @@ import {
   ordersFolder,
 } from '@reelhost/daemon/commands/command-order';
 import { type Claim, claimJob, openClaims } from '@reelhost/daemon/commands/order-claims';
+import { withUnreadInput } from '@reelhost/daemon/commands/unread-input';
 import { diskSpaceSync, settleDisk } from '@reelhost/daemon/platform/disk-space';
 import { flushFile, flushFolder } from '@reelhost/daemon/platform/flush';
 import { withOrderMark } from '@reelhost/protocol/internal';
@@ -70,25 +71,33 @@ export function openOrders(stateDir: string): void {
 type Enqueue<T> = (id?: string, discardOrder?: () => void) => Promise<T>;
 
 /** Calls `enqueue` for one job, with the id of the job's order if it has one. A schedule passes its own `orderId`. */
-type Submit = <T>(enqueue: Enqueue<T>, orderId?: string, own?: OwnOrder) => Promise<T>;
+export type Submit = <T>(enqueue: Enqueue<T>, orderId?: string, own?: OwnOrder) => Promise<T>;
 
 /**
  * Writes the order, if there is one, and calls `use` with a `submit` function that gives each job that order.
+ * @param leavesInput whether the jobs' ids must say that their submitter has not passed on its input
  * @throws CommandError
  */
 export async function withOrder<T>(
   client: BrokerClient,
   order: Order | undefined,
   use: (submit: Submit) => Promise<T>,
+  leavesInput = false,
 ): Promise<T> {
-  if (order === undefined) return use((enqueue) => enqueue());
+  const newId = (): string | undefined => (leavesInput ? withUnreadInput(randomId(order !== undefined)) : undefined);
+  if (order === undefined) return use((enqueue) => enqueue(newId()));
   const writer = new OrderWriter(requireStateDir(client), client.terms.hostReserveBytes, order);
   try {
     await writer.write();
-    return await use((enqueue, orderId, own) => writer.submit(enqueue, orderId, own));
+    return await use((enqueue, orderId = newId(), own) => writer.submit(enqueue, orderId, own));
   } finally {
     writer.close();
   }
+}
+
+function randomId(hasOrder: boolean): string {
+  const id = randomBytes(16).toString('hex');
+  return hasOrder ? withOrderMark(id) : id;
 }
 
 type Chunks = Iterable<Buffer> | AsyncIterable<Buffer>;
@@ -151,7 +160,7 @@ class OrderWriter {
     await this.#flushNames();
   }
 
-  #claim(id = withOrderMark(randomBytes(16).toString('hex'))): Claim {
+  #claim(id = randomId(true)): Claim {
     return claimJob(this.stateDir, id);
   }
 

@@ -13,7 +13,7 @@ import { type CommandFlags, commandOrder, refuseOutputs, serveCommands } from '.
 import { mapLines } from './command-list.js';
 import { filledName, withLineNames } from './default-job-name.js';
 import { refuseDescriptors, refuseDescriptorsIn } from './descriptor-paths.js';
-import { stdinFrom, stepStdinFrom, warnOfDroppedInput } from './job-stdin.js';
+import { hasWaitingInput, stdinFrom, stepStdinFrom } from './job-stdin.js';
 import {
   carriedValues,
   type EnvFlags,
@@ -44,11 +44,16 @@ export interface Submission {
   readonly inputs: readonly Input[];
   /** The data that each job gets through private files, and not through the journal. */
   readonly order: Order | undefined;
+  /** Whether input waits for this command, and the jobs do not get it. */
+  readonly leavesInput: boolean;
   readonly demands?: TaskFacts['demands'];
   readonly isSent?: TaskFacts['isSent'];
   /** The warning to print if no executor serves the task now. */
   readonly warning?: string | undefined;
 }
+
+/** The names under which a program opens its standard input. */
+const STDIN_PATH = /^\/dev\/(?:stdin|fd\/0)$/;
 
 type OpenHost = () => Promise<BrokerClient>;
 
@@ -71,10 +76,15 @@ export async function readSubmission(
   const stdin =
     flags.stdin === undefined ? undefined : step ? stepStdinFrom(flags.stdin, step) : stdinFrom(flags.stdin);
   if (flags.batch === '-' && flags.stdin === '-') throw usage('standard input can hold --batch or --stdin, not both');
+  const source = flags.batch ?? flags.jsonl ?? '';
+  // Ask as late as possible, which gives the writer of a pipe the most time.
+  const leavesInput = (): boolean =>
+    stdin === undefined && source !== '-' && !STDIN_PATH.test(source) && hasWaitingInput(step);
   if (flags.batch !== undefined && (words.length === 0 || isAfterSeparator)) {
     const { inputs, environment } = commandBatch(await readBatch(flags.batch, openHost), words, env, flags);
     if (inputs.length === 0) return undefined;
-    return { task: await serveCommands(await openHost(), flags), inputs, order: { environment, stdin } };
+    const task = await serveCommands(await openHost(), flags);
+    return { task, inputs, order: { environment, stdin }, leavesInput: leavesInput() };
   }
   const isBatch = flags.jsonl !== undefined;
   const isStep = flags.step !== undefined;
@@ -84,10 +94,14 @@ export async function readSubmission(
     if (isBatch)
       throw usage('--jsonl fills the placeholders of a [[task]], and a command has none; for commands, use --batch');
     const order = { ...commandOrder(words, env, flags), stdin };
-    const input = stdin === undefined && words.find((word) => /^\/dev\/(?:stdin|fd\/0)$/.test(word));
+    const task = await serveCommands(await openHost(), flags);
+    const submission = { task, inputs: [{ args: raw('{}') }], order, leavesInput: leavesInput() };
+    const input = stdin === undefined && words.find((word) => STDIN_PATH.test(word));
+    // A program that opens an unreadable standard input by its name gets an empty one, so it would not fail by itself.
+    if (input && submission.leavesInput)
+      throw usage(`${input} would be empty for the job; to copy yours, add --stdin -, or else add </dev/null`);
     if (input) printNotice(`warning: ${input} is empty for the job; to copy yours, add: --stdin -`);
-    else if (step && stdin === undefined) warnOfDroppedInput(step);
-    return { task: await serveCommands(await openHost(), flags), inputs: [{ args: raw('{}') }], order };
+    return submission;
   }
   refuseOutputs(flags);
   if (flags.mergeOutput === true) throw usage('--merge-output is only for a command, which goes after "--"');
@@ -117,11 +131,11 @@ export async function readSubmission(
   if (facts.sentPaths !== undefined)
     for (const warning of ownLogWarnings(facts.sentPaths, inputs)) printNotice(warning);
   const takesInput = facts.takesOrders && facts.hasStdin !== true && operands[0] !== '-';
-  if (step && stdin === undefined && takesInput) warnOfDroppedInput(step);
   return {
     task,
     inputs,
     order: taskOrder(requireStateDir(client), task, facts, env, stdin, isStep),
+    leavesInput: takesInput && leavesInput(),
     warning: isStep && !facts.isUnknown ? undefined : facts.warning,
     demands: facts.demands,
     isSent: facts.isSent,

@@ -164,14 +164,18 @@ describe('a step', { timeout: 240_000 }, () => {
     expect([ended.error?.type, read(`${name}.got`) === 'last\n']).toEqual([error, error === undefined]);
   });
 
-  it('warns of input that its command does not get, and leaves it to the script', async () => {
+  it('leaves its input to the script, and warns only of a pipe that may still bring some', async () => {
     const id = await queue(`
-      seq 2 | while read n; do step "loop $n" -- sh -c "cat; echo $n"; done
+      seq 2 > two; mkfifo idle
+      while read n; do step "loop $n" -- echo $n; done < two
       seq 2 | step passed --stdin - -- sort -r
-      seq 2 | step closed -- cat < /dev/null`);
+      step closed -- cat < /dev/null
+      step idle -- cat <> idle
+      step dropped -- sort < two 2> dropped || echo failed`);
     const { stdout, stderr } = (await end(id)).result;
-    expect(stdout).toBe('1\n2\n2\n1\n');
-    expect(stderr).toMatch(/^(warning: step "loop \d" does not get this standard input; .*--stdin -.*\n){2}$/);
+    expect(stdout).toBe('1\n2\n2\n1\nfailed\n');
+    expect(stderr).toMatch(/^warning: step "idle" does not get this standard input; .*--stdin -.*\n$/);
+    expect(read('dropped')).toMatch(/step "dropped" failed: .*--stdin -.*<\/dev\/null\n$/);
   });
 
   it("gives the reference's script with pipes the result of plain commands, without a warning", async () => {

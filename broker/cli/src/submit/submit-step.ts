@@ -22,6 +22,7 @@ export async function enqueueStep(
   step: Step,
   request: EnqueueRequest & Pick<Input, 'args'>,
   order: Order | undefined,
+  leavesInput: boolean,
 ): Promise<OwnJob> {
   const input = createHash('sha256');
   const hashed = order?.stdin === undefined ? order : { ...order, stdin: hashing(order.stdin, input) };
@@ -33,7 +34,7 @@ export async function enqueueStep(
     return enqueueOwnJob(client, { ...request, ...stepTerms(step, work), id }, discardOrder);
   };
   try {
-    return await withOrder(client, hashed, (submit) => submit(enqueue));
+    return await withOrder(client, hashed, (submit) => submit(enqueue), leavesInput);
   } catch (error) {
     const given = { variables: order ? namesOf(order.environment) : [], hasStdin: order?.stdin !== undefined };
     const work = { ...order?.command, ...given, task: request.task, args: request.args.value(), cwd: process.cwd() };

@@ -23,7 +23,7 @@ import { OutcomeSpool, releaseOutcome } from '../wait/outcome-spool.js';
 import { defaultJobName } from './default-job-name.js';
 import { requireDemands, taskUses } from './job-demands.js';
 import { namesOf } from './job-variables.js';
-import { type Input, withOrder } from './order-writer.js';
+import { type Input, type Submit, withOrder } from './order-writer.js';
 import { readSubmission, type SubmissionFlags } from './submission.js';
 import { awaitStep, enqueueStep } from './submit-step.js';
 import { withTaskHostOnDemand } from './task-host.js';
@@ -40,6 +40,11 @@ export interface SubmitOptions extends PathOptions, SubmissionFlags {
   readonly wait?: boolean;
   readonly follow?: boolean;
   readonly json?: boolean;
+}
+
+interface Sent {
+  readonly jobs: FollowedJob[];
+  readonly failure: unknown;
 }
 
 /**
@@ -61,7 +66,7 @@ export function submitTask(
       printNotice('the input has no lines; no job was submitted');
       return ExitCode.done;
     }
-    const { task, inputs, order, warning, demands, isSent } = submission;
+    const { task, inputs, order, leavesInput, warning, demands, isSent } = submission;
     const client = await openHost();
     // Leave out the working directory and umask for a queued command, because its order already holds them.
     const request = {
@@ -74,12 +79,12 @@ export function submitTask(
     await requireDemands(client, request, demands, order?.environment.templates);
     const step = stepOf(options);
     if (step !== undefined && inputs[0] !== undefined) {
-      const enqueued = await enqueueStep(client, step, { ...request, args: inputs[0].args }, order);
+      const enqueued = await enqueueStep(client, step, { ...request, args: inputs[0].args }, order, leavesInput);
       releaseHost();
       if (warning !== undefined && enqueued.handle.job?.state !== 'completed') printNotice(`warning: ${warning}`);
       return awaitStep(client, step, enqueued, { task, json });
     }
-    const { jobs, failure, interrupt } = await withOrder(client, order, async (submit) => {
+    const send = async (submit: Submit): Promise<Sent & { readonly interrupt: AbortSignal }> => {
       if (options.follow === true) requireOutput(client);
       // Without `--wait` or `--follow`, handle SIGTERM even during a system shutdown. The interrupt then cancels no
       // job, and lets the command report which lines it has submitted.
@@ -107,7 +112,8 @@ export function submitTask(
       await untilEnd(sent, interrupt);
       if ((await untilEnd(sent, undefined, INTERRUPTED_REPLY_MS)) === undefined) await client.close();
       return { ...(await sent), interrupt };
-    });
+    };
+    const { jobs, failure, interrupt } = await withOrder(client, order, send, leavesInput);
     releaseHost();
     if (jobs.length === 0) throw failure;
     if (warning !== undefined)
@@ -149,7 +155,7 @@ async function enqueueAll(
   enqueue: (input: Input) => Promise<JobHandle>,
   inputs: readonly Input[],
   interrupt: AbortSignal,
-): Promise<{ readonly jobs: FollowedJob[]; readonly failure: unknown }> {
+): Promise<Sent> {
   const jobs: FollowedJob[] = [];
   let failure: unknown;
   let tooLarge: unknown;

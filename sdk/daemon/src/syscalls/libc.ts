@@ -14,8 +14,10 @@ const PROTOTYPES = {
   fremovexattr: 'int fremovexattr(int, const char *)',
   fsetxattr: 'int fsetxattr(int, const char *, const void *, size_t, int)',
   getsockopt: 'int getsockopt(int, int, int, void *, void *)',
+  ioctl: 'int ioctl(int, unsigned long, void *)',
   lgetxattr: 'intptr_t lgetxattr(const char *, const char *, void *, size_t)',
   llistxattr: 'intptr_t llistxattr(const char *, void *, size_t)',
+  poll: 'int poll(void *, unsigned long, int)',
   socketpair: 'int socketpair(int, int, int, void *)',
 } as const;
 /** koffi throws if more than 256 calls are pending, so further ones wait here. */

@@ -2,6 +2,7 @@
 
 import { isAbsolute } from 'node:path';
 import type { OrderedCommand } from '@reelhost/daemon/commands/command-order';
+import { hasUnreadInput } from '@reelhost/daemon/commands/unread-input';
 import { CUDA_VARIABLES, namesGpuUnits, withCards } from '@reelhost/daemon/gpus/cuda-variables';
 import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { runScript } from '@reelhost/daemon/platform/fixed-script';
@@ -16,6 +17,7 @@ import { withPythonLines } from '../python-lines.js';
 import { fillArguments, fillPaths, type Negatives, PathList, parseValues, type Values } from './arguments.js';
 import { type JobOrder, orderedVariables, orderOf } from './job-order.js';
 import { dependencyInput, jobEnvironment, jobValues } from './job-values.js';
+import { type StdinSource, UNREADABLE } from './stdin.js';
 
 export interface CommandTemplate {
   /** An absolute path, or a name to find on `PATH`. */
@@ -56,8 +58,8 @@ export interface Launch {
    * decides.
    */
   readonly oomScore?: number | null;
-  /** The path of the standard input, or its bytes. If undefined, the input is empty. */
-  readonly stdin: string | AsyncIterable<Uint8Array> | undefined;
+  /** If undefined, the standard input is empty. */
+  readonly stdin: StdinSource | undefined;
   /** Standard error goes to the pipe of standard output. */
   readonly mergeOutput?: boolean | undefined;
   /** The arguments and the placeholder values in them, any of which may be a path. */
@@ -99,7 +101,10 @@ export async function launchOf(task: CommandTemplate, env: Launch['env'], job: T
   return {
     ...start,
     env: { ...(isPlainTask ? withPythonLines(variables, stateDir) : variables), PWD: isSame ? logical : cwd, ...ofJob },
-    stdin: order?.stdin ?? (task.stdin && dependencyInput(task.stdin, job)),
+    stdin:
+      order?.stdin ??
+      (task.stdin && dependencyInput(task.stdin, job)) ??
+      (hasUnreadInput(job.jobId) ? UNREADABLE : undefined),
   };
 }
 

@@ -3,13 +3,22 @@
  */
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { devNull, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { TaskError } from '@reelhost/sdk';
 
+/** A standard input on which every read fails, as under `nohup`. */
+export const UNREADABLE = Symbol('unreadable');
+export const UNREADABLE_ADVICE =
+  '; its standard input was unreadable, because the input of "reelhost submit" was not passed on: submit it with --stdin -, or with </dev/null';
+
+/** The path of a file, its bytes, or {@link UNREADABLE}. */
+export type StdinSource = string | AsyncIterable<Uint8Array> | typeof UNREADABLE;
+
 /** Opens the input. The caller closes the file. @throws TaskError `command_failed`, or the source's own TaskError */
-export async function openStdin(source: string | AsyncIterable<Uint8Array>): Promise<FileHandle> {
+export async function openStdin(source: StdinSource): Promise<FileHandle> {
   try {
+    if (source === UNREADABLE) return await open(devNull, 'w');
     return await (typeof source === 'string' ? open(source, 'r') : spool(source));
   } catch (cause) {
     if (cause instanceof TaskError) throw cause;

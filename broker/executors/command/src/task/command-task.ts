@@ -22,6 +22,7 @@ import { type CommandTemplate, type Launch, launchOf } from '../program/launch.j
 import { flushRun } from '../program/output-flush.js';
 import { runProgram } from '../program/program-run.js';
 import { NO_DIRECTORY } from '../program/start-command.js';
+import { UNREADABLE, UNREADABLE_ADVICE } from '../program/stdin.js';
 import type { JobSandbox } from '../sandbox/job-sandbox.js';
 import { runLimited, type TaskHost } from './limited-run.js';
 import { keepingResults } from './watched-run.js';
@@ -161,9 +162,10 @@ async function runLaunched(run: JobRun, sandbox: JobSandbox | undefined): Promis
   if (hint !== undefined) job.log.info(hint);
   const where = sandbox === undefined ? '' : ` (${sandbox.describe(String(tails['stderr']))})`;
   const advice = await slashAdvice(launch.files.out?.path, job.signal);
+  const ofInput = launch.stdin === UNREADABLE ? UNREADABLE_ADVICE : '';
   throw new TaskError(
     'command_failed',
-    `${name} ${how}${latestLine === '' ? '' : `: ${latestLine}`}${where}${advice}`,
+    `${name} ${how}${latestLine === '' ? '' : `: ${latestLine}`}${where}${advice}${ofInput}`,
     {
       details: { exitCode, ...(signal !== null && { signal }), ...tails },
     },
