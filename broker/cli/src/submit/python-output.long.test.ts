@@ -1,4 +1,4 @@
-/** How the Python of a task buffers its output. */
+/** How the Python of a task or a queued command buffers its output. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -33,6 +33,7 @@ const TASKS = {
   buffered: [[VENV, '-c', FACTS], 'env = { PYTHONUNBUFFERED = "" }'],
   own_path: [['python3', '-c', 'import own; print(own.NAME)'], `env = { PYTHONPATH = "${at('lib')}" }`],
   mixed: [['python3', '-c', 'import sys; print("P6", end=" "); sys.stdout.buffer.write(b"data")']],
+  redirected: [['sh', '-c', 'python3 -c "$0" > facts; cat facts', FACTS]],
   closed: [['sh', '-c', 'python3 -c pass >&-']],
   frames: [['sh', '-c', `python3 -c "$0" | (${READER})`, FRAMES]],
 };
@@ -54,8 +55,8 @@ describe.runIf(requires('linux', 'python'))("a task's Python", { timeout: 180_00
   /** Debian's Python has a `sitecustomize` that hides the venv's, so the bare interpreter says what to expect. */
   const ranWithoutHost = () => execFileSync(VENV, ['-c', FACTS], { encoding: 'utf8', env: {} }).split(' ')[2];
 
-  async function expectLive(task) {
-    const id = await user.ok('submit', task);
+  async function expectLive(...words) {
+    const id = await user.ok('submit', ...words);
     let shown = '';
     user.start('follow', id).child.stdout.on('data', (text) => {
       shown += text;
@@ -65,7 +66,41 @@ describe.runIf(requires('linux', 'python'))("a task's Python", { timeout: 180_00
     await user.ok('cancel', id);
   }
 
-  it.each(['plain', 'script', 'step'])('shows its lines while it runs: %s', expectLive);
+  it.each(['plain', 'script', 'step'])('shows its lines while it runs: %s', (task) => expectLive(task));
+
+  it('shows the lines of a queued command that is Python or its script', async () => {
+    await expectLive('--', 'python3', '-c', LINES);
+    user.write('train.py', `#!/usr/bin/env python3\n${LINES}`, 0o700);
+    await expectLive('--', './train.py');
+  });
+
+  it('keeps its own buffering for a file', async () => {
+    expect((await resultOf('redirected')).stdout).toMatch(/^False None/);
+  });
+
+  it.each([
+    ['no path', [], [], 'True None'],
+    ['an empty path', ['--env', 'PYTHONPATH='], [], 'True None'],
+    ['a path with a sitecustomize', ['--env', `PYTHONPATH=${at('custom')}`], [], 'True own'],
+    ['a Python that ignores the path', [], ['-I'], 'False None'],
+  ])("gives a queued command's children the submitter's variables: %s", async (_, flags, options, facts) => {
+    user.write('custom/sitecustomize.py', 'import builtins\nbuiltins.ran = "own"');
+    const program = `import builtins, os, sys
+print(sys.stdout.line_buffering, getattr(builtins, "ran", None), flush=True)
+os.system("env | grep PYTHONPATH")`;
+    const out = await user.ok(
+      'submit',
+      '--follow',
+      '--no-outputs',
+      ...flags,
+      '--',
+      'python3',
+      ...options,
+      '-c',
+      program,
+    );
+    expect(out.split('\n')).toEqual([facts, ...flags.slice(1)]);
+  });
 
   it.each([
     ['venv', 'True None'],
@@ -108,7 +143,7 @@ describe.runIf(requires('linux', 'python'))("a task's Python", { timeout: 180_00
     expect(readdirSync(folder)).toContain('sitecustomize.py');
   });
 
-  it("leaves a queued command its submitter's variables", async () => {
+  it("leaves another queued command its submitter's variables", async () => {
     expect(await user.ok('submit', '--follow', '--', 'sh', '-c', 'env | grep -c ^PYTHON; :')).toBe('0');
   });
 });

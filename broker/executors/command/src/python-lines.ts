@@ -1,5 +1,5 @@
 /**
- * Makes a task's Python print line by line, by appending the folder of our `sitecustomize.py` to its `PYTHONPATH`.
+ * Makes a job's Python print line by line, by adding the folder of our `sitecustomize.py` to its `PYTHONPATH`.
  * Programs get a copy of that file, because the installed one is missing or partial while npm installs another release.
  * This module must stay directly in `src/`, so that its path to the file is the same in the bundle.
  */
@@ -15,10 +15,31 @@ const NAME = 'sitecustomize.py';
 const SANDBOX_FOLDER = '/.reelhost-python';
 const source = keepSource(() => readFileSync(new URL(`../python/${NAME}`, import.meta.url)));
 
-/** Returns the variables of a job without a sandbox, and stores the file in the state directory. Never throws. */
+/** Returns the variables of a task's job without a sandbox. Never throws. */
 export function withPythonLines(env: Variables, stateDir: string | undefined): Variables {
+  const folder = isChosen(env) ? undefined : storedFolder(stateDir);
+  return folder === undefined ? env : appended(env, folder);
+}
+
+/**
+ * Returns the variables of a queued command whose program is certain to run our file, which restores `PYTHONPATH`. So
+ * our folder comes first, where no other `sitecustomize` can hide it. Never throws.
+ */
+export function withOwnPythonLines(env: Variables, stateDir: string | undefined): Variables {
+  const folder = isChosen(env) ? undefined : storedFolder(stateDir);
+  if (folder === undefined) return env;
+  const path = env['PYTHONPATH'];
+  return {
+    ...env,
+    PYTHONPATH: path ? `${folder}:${path}` : folder,
+    REELHOST_PYTHONPATH: path === undefined ? '' : `=${path}`,
+  };
+}
+
+/** Stores the file in the state directory, and returns its folder if Python can use that. */
+function storedFolder(stateDir: string | undefined): string | undefined {
   // A folder with a colon in its path cannot be named in PYTHONPATH.
-  if (isChosen(env) || stateDir === undefined || stateDir.includes(':')) return env;
+  if (stateDir === undefined || stateDir.includes(':')) return undefined;
   const folder = join(stateDir, 'python');
   const file = join(folder, NAME);
   try {
@@ -28,9 +49,9 @@ export function withPythonLines(env: Variables, stateDir: string | undefined): V
     }
   } catch {
     // A full disk must not fail the job, whose output then only appears later.
-    return env;
+    return undefined;
   }
-  return appended(env, folder);
+  return folder;
 }
 
 /** Returns the variables of a job in a sandbox, and the files that the sandbox must show for them. */
@@ -45,7 +66,7 @@ export function sandboxPythonLines(env: Variables): { env: Variables; files: { p
   }
 }
 
-/** Whether the task has chosen how Python buffers. An empty value chooses Python's default. */
+/** Whether the task or the submitter has chosen how Python buffers. An empty value chooses Python's default. */
 function isChosen(env: Variables): boolean {
   return env['PYTHONUNBUFFERED'] !== undefined;
 }

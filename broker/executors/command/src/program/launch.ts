@@ -13,10 +13,11 @@ import { type TaskContext, TaskError } from '@reelhost/sdk';
 import { copyFolderOf } from '../files/copy-folder.js';
 import { type JobFiles, jobPaths, NO_FILES } from '../files/job-files.js';
 import { umaskOf } from '../files/job-umask.js';
-import { withPythonLines } from '../python-lines.js';
+import { withOwnPythonLines, withPythonLines } from '../python-lines.js';
 import { fillArguments, fillPaths, type Negatives, PathList, parseValues, type Values } from './arguments.js';
 import { type JobOrder, orderedVariables, orderOf } from './job-order.js';
 import { dependencyInput, jobEnvironment, jobValues } from './job-values.js';
+import { startsPython } from './python-command.js';
 import { type StdinSource, UNREADABLE } from './stdin.js';
 
 export interface CommandTemplate {
@@ -96,16 +97,27 @@ export async function launchOf(task: CommandTemplate, env: Launch['env'], job: T
     (await runScript('[ "$1" -ef "$2" ]', [logical, cwd], job.signal)).exitCode === 0;
   const stateDir = stateDirOf(job.terms);
   const ofJob = { REELHOST_JOB_ID: job.jobId, REELHOST_JOB_STATE_DIR: stateDir ?? '' };
-  // A queued command keeps its submitter's variables, and a sandbox hides the state directory.
-  const isPlainTask = order?.command === undefined && task.sandbox === undefined;
   return {
     ...start,
-    env: { ...(isPlainTask ? withPythonLines(variables, stateDir) : variables), PWD: isSame ? logical : cwd, ...ofJob },
+    env: { ...(await withLiveOutput(variables, task, order?.command, job)), PWD: isSame ? logical : cwd, ...ofJob },
     stdin:
       order?.stdin ??
       (task.stdin && dependencyInput(task.stdin, job)) ??
       (hasUnreadInput(job.jobId) ? UNREADABLE : undefined),
   };
+}
+
+/** Makes Python print line by line. A sandbox does that by itself, because it hides the state directory. */
+async function withLiveOutput(
+  env: Launch['env'],
+  { sandbox }: CommandTemplate,
+  command: OrderedCommand | undefined,
+  { terms, signal }: TaskContext,
+): Promise<Launch['env']> {
+  const stateDir = stateDirOf(terms);
+  if (command === undefined) return sandbox === undefined ? withPythonLines(env, stateDir) : env;
+  const isPython = await startsPython(command.argv, command.cwd, env['PATH'] ?? '', signal);
+  return isPython ? withOwnPythonLines(env, stateDir) : env;
 }
 
 /**
