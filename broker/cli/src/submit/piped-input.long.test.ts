@@ -57,7 +57,7 @@ describe.runIf(requires('linux'))('input that is not passed on', { timeout: 120_
     expect([err, ...results.map((result) => JSON.parse(result).stdout)]).toEqual(['', 'a\n', 'b\n', 'a\n']);
   });
 
-  it.runIf(requires('program:ffmpeg'))('does not disturb ffmpeg', async () => {
+  it.runIf(requires('system-ffmpeg'))('does not disturb ffmpeg', async () => {
     const ffmpeg = 'ffmpeg -v error -f lavfi -i anullsrc=r=8000:cl=mono -t 1 -f u8 silence';
     expect(await shell(`piped q queue --follow -- ${ffmpeg}`)).toMatchObject({ code: 0 });
     expect(readFileSync(join(user.dir, 'silence'))).toHaveLength(8_000);
