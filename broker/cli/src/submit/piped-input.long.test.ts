@@ -64,9 +64,9 @@ describe.runIf(requires('linux'))('input that is not passed on', { timeout: 120_
   });
 
   it.each([
-    ['a closed, empty pipe', `piped '' queue --wait -- sort`],
-    ['an open, empty pipe', 'mkfifo idle; queue --wait -- sort <> idle'],
-    ['a file that has been read', 'echo a > line; { read a; queue --wait -- sort; } < line'],
+    ['a closed, empty pipe', `piped '' queue --wait -- sort -r`],
+    ['an open, empty pipe', 'mkfifo idle; queue --wait -- sort -r <> idle'],
+    ['a file that has been read', 'echo a > line; { read a; queue --wait -- sort -r; } < line'],
     ['the pipe of a batch', 'piped sort queue --wait --batch -'],
     ['the file of a batch', 'echo sort > list; queue --wait --batch /dev/stdin < list'],
   ])('is not %s', async (_, script) => {
