@@ -7,29 +7,27 @@
 import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { readFailureOf, readOwnedSettings } from '@reelhost/daemon/fs/settings-file';
-import { nearest } from '@reelhost/daemon/nearest';
-import { SandboxKeys } from '@reelhost/daemon/tasks/task-keys';
 import type { HostPolicy } from '@reelhost/protocol';
 import { resolveSocketPath } from '@reelhost/sdk';
-import { parse, TomlError } from 'smol-toml';
 import type { z } from 'zod';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { withAbsolutePaths } from './bencher-table.js';
-import { type ConfigSource, digestOf } from './config-source.js';
-import { CONFIG_VERSION, Config, keysOf } from './config-tables.js';
-import { markWholeBounds } from './offer-args.js';
+import { type ConfigSource, type FaultyFile, sourceOf } from './config-source.js';
+import { CONFIG_VERSION, Config } from './config-tables.js';
+import { describeIssue, gatewayFiles, parseToml, requireTokens, withAbsoluteWork } from './config-text.js';
+import { readDropIns } from './drop-in-files.js';
+import { withDropIns } from './drop-ins.js';
 import { expandHome, type HostPaths } from './paths.js';
 import { gpuPolicy } from './resource-table.js';
-import { HOW_TO_JOIN, storedCredential } from './sender-credential.js';
 import { grantProblems } from './task-sandbox.js';
-import { asMeant } from './typed-text.js';
-import type { WatchConfig } from './watch-table.js';
-import type { ProcessConfig } from './work-tables.js';
-
-type GatewayKeys = Pick<WatchConfig, 'gateway' | 'token_file' | 'ca_file'>;
+import type { ExecutorConfig, TaskConfig } from './work-tables.js';
 
 /** The validated configuration, with absolute paths and all defaults filled in. */
-export type UpConfig = Omit<z.infer<typeof Config>, 'state_dir' | 'socket'> & {
+export type UpConfig = Omit<z.infer<typeof Config>, 'state_dir' | 'socket' | 'executor' | 'task'> & {
+  readonly executor: ExecutorConfig[];
+  readonly task: TaskConfig[];
+  /** The files of `config.d` whose tables are left out. */
+  readonly faultyFiles?: readonly FaultyFile[];
   readonly file: string;
   /**
    * The configuration file and the digest of its text, for detecting edits. Missing if the text cannot be read again,
@@ -55,7 +53,7 @@ export type UpConfig = Omit<z.infer<typeof Config>, 'state_dir' | 'socket'> & {
 };
 
 /**
- * Reads and validates the configuration file.
+ * Reads and validates the configuration file, and adds its drop-ins.
  * @throws CommandError badConfig if the file is unreadable, is not TOML, or has wrong keys, which the message lists
  */
 export async function readConfig(paths: HostPaths): Promise<UpConfig> {
@@ -69,8 +67,9 @@ export async function readConfig(paths: HostPaths): Promise<UpConfig> {
       cause: error,
     });
   }
-  const config = checkConfig(text, paths);
-  return statSync(file).isFile() ? { ...config, source: { file, digest: digestOf(text) } } : config;
+  const dropIns = readDropIns(file);
+  const config = withDropIns(checkConfig(text, paths), dropIns);
+  return statSync(file).isFile() ? { ...config, source: sourceOf(file, text, dropIns) } : config;
 }
 
 function whyUnreadable({ code, message }: NodeJS.ErrnoException): string {
@@ -84,18 +83,7 @@ function whyUnreadable({ code, message }: NodeJS.ErrnoException): string {
 /** Checks the text of a configuration; see {@link readConfig}. */
 export function checkConfig(text: string, paths: HostPaths): UpConfig {
   const { config: file } = paths;
-  let json: Record<string, unknown>;
-  try {
-    const toml = asMeant(text);
-    json = parse(toml);
-    markWholeBounds(json, toml);
-  } catch (error) {
-    if (!(error instanceof TomlError)) throw error;
-    const [first = 'is not TOML'] = error.message.split('\n');
-    throw new CommandError(ExitCode.badConfig, `${file}, line ${error.line}, column ${error.column}: ${first}`, {
-      cause: error,
-    });
-  }
+  const json = parseToml(text, file);
   const { version } = json;
   // Check the version first, because the keys of a newer format would be reported as mistakes.
   if (Number.isInteger(version) && Number(version) > CONFIG_VERSION) {
@@ -104,24 +92,13 @@ export function checkConfig(text: string, paths: HostPaths): UpConfig {
   }
   const parsed = Config.safeParse(json);
   if (!parsed.success) {
-    const lines = parsed.error.issues.map((issue) => `  ${describe(issue)}`);
+    const lines = parsed.error.issues.map((issue) => `  ${describeIssue(issue)}`);
     throw new CommandError(ExitCode.badConfig, `${file} is invalid:\n${lines.join('\n')}`);
   }
   requireTokens(parsed.data, file);
   const { state_dir, socket, bridge, bencher, model, notify, executor, task, watch, ...rest } = parsed.data;
   const absolute = (path: string): string => expandHome(path, dirname(file));
   const withProgram = (word: string, at: number): string => (at === 0 && word.includes('/') ? absolute(word) : word);
-  // Expand only `~/` in an executor's program. Any other relative path is relative to the executor's working directory.
-  const withHome = (word: string, at: number): string => (at === 0 && word.startsWith('~/') ? absolute(word) : word);
-  const withWorkingDir = <Block extends ProcessConfig>(block: Block): Block =>
-    block.working_dir === undefined ? block : { ...block, working_dir: absolute(block.working_dir) };
-  const gatewayFiles = ({ gateway, token_file, ca_file }: GatewayKeys): Omit<GatewayKeys, 'gateway'> => {
-    const stored = storedCredential(file, gateway);
-    return {
-      token_file: token_file === undefined ? stored.tokenFile : absolute(token_file),
-      ca_file: ca_file === undefined ? stored.caFile : absolute(ca_file),
-    };
-  };
   const gpus = gpuPolicy(rest.resources);
   const config: UpConfig = {
     ...rest,
@@ -146,26 +123,13 @@ export function checkConfig(text: string, paths: HostPaths): UpConfig {
       ...one,
       folder: absolute(one.folder),
       out: one.out && absolute(one.out),
-      ...gatewayFiles(one),
+      ...gatewayFiles(one, file),
     })),
-    executor: executor.map((block) => ({ ...withWorkingDir(block), command: block.command?.map(withHome) })),
-    task: task.map((block) => ({ ...withWorkingDir(block), ...gatewayFiles(block) })),
+    ...withAbsoluteWork({ executor, task }, file),
   };
   const refused = grantProblems(config);
   if (refused.length > 0) throw new CommandError(ExitCode.badConfig, `${file} is invalid:\n  ${refused.join('\n  ')}`);
   return config;
-}
-
-/** @throws CommandError badConfig if a `[[task]]` or `[[watch]]` names a gateway for which this host has no token */
-function requireTokens(config: Record<'task' | 'watch', readonly GatewayKeys[]>, file: string): void {
-  const lines = (['task', 'watch'] as const).flatMap((table) =>
-    config[table].flatMap(({ gateway, token_file }, at) => {
-      if (gateway === undefined || (token_file ?? storedCredential(file, gateway).tokenFile) !== undefined) return [];
-      const message = `is missing, and this host is no sender of ${gateway}; ${HOW_TO_JOIN}, or name a file with a token`;
-      return `  ${describe({ code: 'custom', path: [table, at, 'token_file'], message })}`;
-    }),
-  );
-  if (lines.length > 0) throw new CommandError(ExitCode.badConfig, `${file} is invalid:\n${lines.join('\n')}`);
 }
 
 function usableSocket(path: string, file: string): string {
@@ -176,33 +140,4 @@ function usableSocket(path: string, file: string): string {
       cause: error,
     });
   }
-}
-
-/** Formats an issue as "executor[0].count: expected int …". It omits the value, which might be a misplaced secret. */
-function describe(issue: z.core.$ZodIssue): string {
-  const path = issue.path
-    .map((key, at) => (typeof key === 'number' ? `[${key}]` : `${at === 0 ? '' : '.'}${String(key)}`))
-    .join('');
-  if (issue.code === 'unrecognized_keys') {
-    const known = issue.path.at(-1) === 'sandbox' ? SandboxKeys.keyof().options : keysOf(issue.path[0]);
-    return issue.keys
-      .map((key) => {
-        const meant = nearest(key, known);
-        const question = meant === undefined ? '' : `; did you mean ${meant}?`;
-        return `${path === '' ? key : `${path}.${key}`}: unknown key${question}`;
-      })
-      .join('\n  ');
-  }
-  if (
-    issue.code === 'invalid_type' &&
-    issue.path.length === 1 &&
-    (keysOf(path).length > 0 || ['resources', 'queues'].includes(path))
-  ) {
-    return `${path}: must be written as ${issue.expected === 'array' ? `[[${path}]]` : `[${path}]`}`;
-  }
-  const [cause = issue] = issue.code === 'invalid_key' ? issue.issues : [];
-  const message = cause.message
-    .replace(/^Invalid input: (.*), received undefined$/, 'is missing; $1')
-    .replace(/^Invalid input: expected (number|boolean), received string$/, 'must be a $1, without quotes');
-  return `${path === '' ? 'the file' : path}: ${message}`;
 }

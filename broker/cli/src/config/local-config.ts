@@ -4,14 +4,30 @@
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { checkConfig, readConfig, type UpConfig } from './config.js';
+import { sourceOf } from './config-source.js';
+import { hasOnlyDropIns, readDropIns } from './drop-in-files.js';
+import { withDropIns } from './drop-ins.js';
 import { IDLE_STOP_SEC, LOCAL_HOST, LOCAL_HOST_CONFIG } from './local-host-config.js';
 import type { HostPaths } from './paths.js';
 import { keyFilesOf } from './task-sandbox.js';
 
-/** Returns the configuration of a host whose owner has written none. */
+/** Returns the configuration of a host without a configuration file: the drop-ins, and ffmpeg unless they name it. */
 export function defaultConfig(paths: HostPaths): UpConfig {
-  const source = { file: paths.config, digest: null };
-  return { ...checkConfig(LOCAL_HOST_CONFIG, paths), idle_stop_sec: IDLE_STOP_SEC, source };
+  const dropIns = readDropIns(paths.config);
+  const defaults = checkConfig(LOCAL_HOST_CONFIG, paths);
+  const config = withDropIns<UpConfig>({ ...defaults, executor: [] }, dropIns);
+  const hasFfmpeg = config.executor.some(({ name }) => name === 'ffmpeg');
+  return {
+    ...config,
+    executor: hasFfmpeg ? config.executor : [...defaults.executor, ...config.executor],
+    idle_stop_sec: IDLE_STOP_SEC,
+    source: sourceOf(paths.config, null, dropIns),
+  };
+}
+
+/** Like `readConfig`, but the file may be missing if it has drop-ins. @throws CommandError badConfig */
+export async function readConfigOrDropIns(paths: HostPaths): Promise<UpConfig> {
+  return hasOnlyDropIns(paths.config) ? defaultConfig(paths) : readConfig(paths);
 }
 
 /**
@@ -20,17 +36,15 @@ export function defaultConfig(paths: HostPaths): UpConfig {
  * @throws CommandError badConfig
  */
 export async function readLocalConfig(paths: HostPaths): Promise<UpConfig> {
-  const bare = { ...defaultConfig(paths), file: LOCAL_HOST };
-  if (!existsSync(paths.config)) return bare;
-  const owners = await readConfig(paths);
+  const owners = existsSync(paths.config) ? await readConfig(paths) : defaultConfig(paths);
   const ffmpeg = owners.executor
     .filter(({ name, command }) => name === 'ffmpeg' && command === undefined)
     .map((block) => ({ ...block, gpu: block.gpu ?? 'local' }));
-  // Run the owner's executors in the configuration's folder by default, because this host's own working directory is
+  // Run the owner's executors in the folder of their file by default, because this host's own working directory is
   // `/`.
   const own = owners.executor
     .filter(({ command }) => command !== undefined)
-    .map((block) => ({ ...block, working_dir: block.working_dir ?? dirname(paths.config) }));
+    .map((block) => ({ ...block, working_dir: block.working_dir ?? dirname(block.definedIn ?? paths.config) }));
   return {
     ...owners,
     file: LOCAL_HOST,
@@ -42,6 +56,6 @@ export async function readLocalConfig(paths: HostPaths): Promise<UpConfig> {
     bencher: undefined,
     watch: [],
     keyFiles: keyFilesOf(owners),
-    executor: [...(ffmpeg.length > 0 ? ffmpeg : bare.executor), ...own],
+    executor: [...(ffmpeg.length > 0 ? ffmpeg : checkConfig(LOCAL_HOST_CONFIG, paths).executor), ...own],
   };
 }

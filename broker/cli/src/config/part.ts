@@ -44,6 +44,8 @@ export interface PartPlan {
     | undefined;
   /** The names in a resident executor's `env`, which the host does not override for its cards. */
   readonly chosenVariables?: readonly string[];
+  /** The file of `config.d` that defines the component, if any. */
+  readonly definedIn?: string;
   /** The folder that a watch takes its files from. */
   readonly folder?: string;
   /** The component's CPU priority. If it is missing, the component has the priority of `up`. */

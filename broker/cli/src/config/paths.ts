@@ -3,7 +3,7 @@
  * defaults are the XDG folders on Linux, ~/Library on macOS, and /etc and /var/lib for root. REELHOST_HOME replaces
  * only these defaults, so a path that an option or its own environment variable names still wins.
  */
-import { existsSync, lstatSync, statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { isSocketBorrowed } from '@reelhost/daemon/fs/borrowed-socket';
@@ -11,6 +11,7 @@ import { type BrokerAddressFile, readHostFile } from '@reelhost/daemon/host/host
 import { processMark } from '@reelhost/daemon/platform/processes';
 import { resolveSocketPath } from '@reelhost/sdk';
 import { CommandError, ExitCode } from '../exit-codes.js';
+import { hasOnlyDropIns, isAbsent } from './drop-in-files.js';
 import { stateDirKey } from './state-dir-key.js';
 import { currentFolder, requireUtf8Arguments } from './utf8-names.js';
 
@@ -127,14 +128,7 @@ export function hasJournal(stateDir: string): boolean {
  */
 export function resumesWithoutConfig(options: PathOptions): boolean {
   const { config, stateDir } = hostPaths(options);
-  if ((options.config ?? process.env['REELHOST_CONFIG']) !== undefined || !hasJournal(stateDir)) return false;
-  try {
-    // Treat the file as absent only if its path does not exist at all. A broken link or an unreadable folder may hide a
-    // real configuration.
-    return lstatSync(config, { throwIfNoEntry: false }) === undefined;
-  } catch {
-    return false;
-  }
+  return (options.config ?? process.env['REELHOST_CONFIG']) === undefined && hasJournal(stateDir) && isAbsent(config);
 }
 
 /**
@@ -142,7 +136,8 @@ export function resumesWithoutConfig(options: PathOptions): boolean {
  * configuration file and there is none.
  */
 export function startCommand(options: PathOptions): string {
-  const isReady = existsSync(hostPaths(options).config) || resumesWithoutConfig(options);
+  const { config } = hostPaths(options);
+  const isReady = existsSync(config) || hasOnlyDropIns(config) || resumesWithoutConfig(options);
   return isReady ? 'reelhost up' : 'reelhost setup && reelhost up';
 }
 

@@ -1,6 +1,7 @@
 /** Finds the tasks whose command puts a file's name into the script of `sh -c`, where the shell reads it as code. */
 import { basename } from 'node:path';
 import { parseArgument } from '@reelhost/daemon/tasks/command-task';
+import { ofFile } from './drop-in-files.js';
 import type { TaskConfig } from './work-tables.js';
 
 export const SHELL = /^(?:a|ba|da|k|mk|z)?sh$/;
@@ -11,7 +12,7 @@ const OPTION_WITH_VALUE = /^(?:[-+][a-zA-Z]*[oO]|--rcfile|--init-file)$/;
  * no warning, because their values may be meant as code.
  */
 export function shellScriptWarnings(tasks: readonly TaskConfig[]): { message: string; fix: string }[] {
-  return tasks.flatMap(({ name, command, inputs = [] }) => {
+  return tasks.flatMap(({ name, command, inputs = [], definedIn }) => {
     const shellAt = command.findIndex((word) => SHELL.test(basename(word)));
     if (shellAt < 0) return [];
     const [shell, ...args] = command.slice(shellAt);
@@ -24,7 +25,7 @@ export function shellScriptWarnings(tasks: readonly TaskConfig[]): { message: st
     const edits = placeholders.map((placeholder, at) => `"$${first + at}" for ${placeholder}`).join(' and ');
     const values = added.map((word) => `"${word}"`).join(', ');
     return {
-      message: `task ${name} has ${placeholders.join(' and ')} inside the script of ${shell} -c, so the shell reads a file's name as code`,
+      message: `task ${name}${ofFile(definedIn)} has ${placeholders.join(' and ')} inside the script of ${shell} -c, so the shell reads a file's name as code`,
       fix: `pass each name as an argument: write ${edits} in the script, and append ${values} to the command`,
     };
   });

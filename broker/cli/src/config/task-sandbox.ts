@@ -7,6 +7,7 @@ import { homedir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { lastingSocketFolder, scratchFolder } from '@reelhost/daemon/fs/temporary-folder';
 import { grantProblem, type HostPlaces, isWithin, type TaskSandbox } from '@reelhost/daemon/tasks/task-sandbox';
+import { dropInFolder } from './drop-in-files.js';
 import { defaultStateDir, expandHome } from './paths.js';
 import type { TaskConfig } from './work-tables.js';
 
@@ -14,7 +15,7 @@ import type { TaskConfig } from './work-tables.js';
 const SYSTEM_CONFIG_FOLDER = '/etc/reelhost';
 
 /** The settings that are needed to build a sandbox. All paths in them are absolute. */
-interface SandboxHost {
+export interface SandboxHost {
   readonly file: string;
   readonly source?: { readonly file: string };
   readonly stateDir: string;
@@ -38,6 +39,7 @@ export function sandboxOf(block: TaskConfig, host: SandboxHost): TaskSandbox | u
     SYSTEM_CONFIG_FOLDER,
     basename(folder) === 'reelhost' ? folder : undefined,
     join(folder, 'senders'),
+    dropInFolder(fileOf(host)),
     // Hide the whole folder of the broker's socket, because the executors' own sockets are in it too.
     dirname(host.socket),
     host.loginSocket && dirname(host.loginSocket),
@@ -69,8 +71,8 @@ export function keyFilesOf({ bridge, bencher, model, task, watch }: SandboxHost)
 /**
  * Returns an error message for each `sandbox.read` path or `working_dir` that would expose what a sandbox must hide.
  */
-export function grantProblems(host: SandboxHost): string[] {
-  return host.task.flatMap((block, at) => {
+export function grantProblems(host: SandboxHost, tasks = host.task): string[] {
+  return tasks.flatMap((block, at) => {
     if (!block.sandbox) return [];
     const grants = readPaths(block, host).map((path) => ({ key: 'sandbox.read', path }));
     if (block.working_dir !== undefined) grants.push({ key: 'working_dir', path: block.working_dir });

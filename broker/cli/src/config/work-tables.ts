@@ -144,9 +144,14 @@ export const Watch = WatchKeys.superRefine((watch, context) => {
   for (const [key, message] of combinationFaults(watch)) refuse(context, key === '' ? [] : [key], message);
 });
 
-export type ProcessConfig = z.infer<typeof Process>;
-export type ExecutorConfig = z.infer<typeof Executor>;
-export type TaskConfig = z.infer<typeof Task>;
+interface Origin {
+  /** The file of `config.d` that has the table, if any. */
+  readonly definedIn?: string;
+}
+
+export type ProcessConfig = z.infer<typeof Process> & Origin;
+export type ExecutorConfig = z.infer<typeof Executor> & Origin;
+export type TaskConfig = z.infer<typeof Task> & Origin;
 
 interface WorkTables {
   readonly broker: { readonly enabled: boolean };

@@ -9,12 +9,14 @@ import { type CheckResult, fail, pass, skip, warn } from '@reelhost/daemon/host/
 import { logoutEnd } from '../client/caller/caller-unit.js';
 import { serviceStart } from '../client/caller/own-service.js';
 import { ANSWER_WITHIN_MS, askBroker } from '../client/health/broker-status.js';
+import { faultyFileWarning } from '../client/health/faulty-files.js';
 import { versionWarnings } from '../client/health/host-version.js';
 import { strandedWork } from '../client/health/stranded-work.js';
 import { confirmFfmpegFault, readFfmpegFaults } from '../client/host/ffmpeg-fault.js';
 import { OWNER_ONLY } from '../client/state-dir/member-view.js';
-import { checkConfig, readConfig, type UpConfig } from '../config/config.js';
+import { checkConfig, type UpConfig } from '../config/config.js';
 import { checkExecutors, EXECUTOR_NAMES } from '../config/handover.js';
+import { readConfigOrDropIns } from '../config/local-config.js';
 import { type HostPaths, hostPaths, type PathOptions, runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { checkService, type ServiceChecks } from '../service/service-check.js';
@@ -22,6 +24,7 @@ import { type HostStatus, readHostStatus } from '../status/host-status.js';
 import { sourceCacheWarnings } from '../status/source-cache.js';
 import { count } from '../terminal/amounts.js';
 import { colorsFor, folded, print, printJson } from '../terminal/terminal.js';
+import { withStartableDropIns } from '../up/plan/drop-in-check.js';
 import { executorBlocks, ownArgs } from '../up/plan/executor-plan.js';
 import { checkParts } from '../up/plan/part-check.js';
 import { type PartPlan, planParts } from '../up/plan/plan.js';
@@ -67,6 +70,7 @@ export async function doctor(
     ...checkSystemCalls(),
     await checkTimeZones(host.broker.answers ? { ...options, stateDir: actual.stateDir } : undefined),
     configResult,
+    ...checkDropIns(config, host),
     ...(await checkBroker(actual)).map((result) =>
       isMember && result.code === 'socket'
         ? skip('socket', `only the host's owner can check ${actual.socket}`)
@@ -203,10 +207,21 @@ function executorOf(config: UpConfig | undefined, name: string): Pick<PartPlan, 
   return part && { env: part.env, args: ownArgs(block, config) };
 }
 
+/** Reports the faulty drop-ins, and those that the running host has left out although they are sound by now. */
+function checkDropIns(config: UpConfig | undefined, { up }: HostStatus): CheckResult[] {
+  const faulty = config?.faultyFiles ?? [];
+  const leftOut = up?.alive === true ? (up.faultyFiles ?? []) : [];
+  const stale = leftOut.filter(({ file }) => !faulty.some((each) => each.file === file));
+  return [
+    ...faulty.map(faultyFileWarning).map(({ message, fix }) => fail('config', message, fix)),
+    ...stale.map(({ reason }) => warn('config', `the running host found ${reason}`, 'to try again: reelhost reload')),
+  ];
+}
+
 /** Reads and checks the configuration. A missing file is fine, unless `--config` names it. */
 async function checkConfiguration(options: PathOptions, file: string): Promise<[CheckResult, UpConfig | undefined]> {
   try {
-    const config = await readConfig(hostPaths(options));
+    const config = await withStartableDropIns(await readConfigOrDropIns(hostPaths(options)));
     const unchecked: string[] = [];
     const faults = await checkParts(planParts(config, config.log_level, process.env), (text) => unchecked.push(text));
     if (faults.length > 0) return [fail('config', `${file}: ${faults.join('; ')}`, null), config];

@@ -1,7 +1,7 @@
 import { type CheckResult, pass, warn } from '@reelhost/daemon/host/host-check';
 import { offeredArgsOf } from '@reelhost/daemon/tasks/offered-args';
 import { expectedExecutors } from '../client/health/part-troubles.js';
-import { withheldOffersOf, withheldOfferWarning } from '../client/health/withheld-offers.js';
+import { withheldOffersOf, withheldOfferWarnings } from '../client/health/withheld-offers.js';
 import type { UpConfig } from '../config/config.js';
 import type { HostStatus } from '../status/host-status.js';
 import { describeOffer, offerWarnings } from '../status/offers.js';
@@ -16,7 +16,7 @@ export function checkOffers(config: UpConfig | undefined, host: HostStatus): Che
   const stale = host.offers.filter(
     ({ task, problem }) => problem === null && !configured.some((offer) => offer.task === task),
   );
-  const withheld = config === undefined ? [] : withheldOffersOf(config).map(withheldOfferWarning);
+  const withheld = config === undefined ? [] : withheldOfferWarnings(withheldOffersOf(config), config.task);
   return [
     ...withheld.map(({ message, fix }) => warn('offer', message, fix)),
     ...configured.map((offer) => {

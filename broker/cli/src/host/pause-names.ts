@@ -1,7 +1,9 @@
 /** Resolves the names that users give to `pause` and `resume`. They are spelt as for `restart`. */
+
 import { existsSync } from 'node:fs';
 import { type PauseTarget, withoutProcessNumber } from '@reelhost/daemon/pauses/pause-target';
 import { isUpAlive, readUpStatus } from '../client/state-dir/status-file.js';
+import { hasOnlyDropIns } from '../config/drop-in-files.js';
 import { COMMAND_PARTS } from '../config/part.js';
 import { findParts, unknownPartError } from '../config/part-names.js';
 import type { RunningHost } from '../config/paths.js';
@@ -54,7 +56,8 @@ async function componentsOf(host: RunningHost): Promise<{ readonly names: string
     const names = up.parts.map(({ name }) => name);
     return { names, hasOwnBroker: names.includes('broker') };
   }
-  const config = existsSync(host.config) ? await (await import('../config/config.js')).readConfig(host) : undefined;
+  const isConfigured = existsSync(host.config) || hasOnlyDropIns(host.config);
+  const config = isConfigured ? await (await import('../config/local-config.js')).readConfigOrDropIns(host) : undefined;
   const processes = (config?.executor ?? []).flatMap(({ name, count }) =>
     count === 1 ? name : Array.from({ length: count }, (_, at) => `${name} ${at + 1}`),
   );

@@ -7,23 +7,33 @@ import { pausesExecutor } from '@reelhost/daemon/pauses/pause-target';
 import { readGate } from '@reelhost/daemon/pauses/work-gate';
 import { type RuntimeView, shellWord } from '@reelhost/protocol/internal';
 import { inspect } from '../client/connect/connection.js';
+import { missingFeatureError } from '../client/connect/older-host.js';
 import { ANSWER_WITHIN_MS, askBroker, readExecutor, refuseOldHost } from '../client/health/broker-status.js';
 import { editedScriptWarnings } from '../client/health/edited-scripts.js';
+import { faultyFileWarning } from '../client/health/faulty-files.js';
 import { ignoredTableWarnings } from '../client/health/ignored-tables.js';
 import { awaitsFirstStart, configChanged, isConnected } from '../client/health/part-troubles.js';
 import { printSetupWarnings } from '../client/health/setup-warnings.js';
-import { withheldOfferWarning } from '../client/health/withheld-offers.js';
+import { withheldOfferWarnings } from '../client/health/withheld-offers.js';
 import { isRegistering, reportedFaults } from '../client/host/ffmpeg-fault.js';
 import { type PatienceFlags, patienceOf } from '../client/host/patience.js';
 import { askUp, type UpChanges, type UpRequest } from '../client/host/requests.js';
 import { drainRiskLines, failedRunLines, lostWorkspaceLines } from '../client/jobs/interruption-effects.js';
 import { readRemoteJobs } from '../client/state-dir/bridge-status.js';
-import { isUpAlive, isUpStopping, readUpStatus, type UpPartStatus } from '../client/state-dir/status-file.js';
-import { hasOtherText } from '../config/config-source.js';
+import {
+  isUpAlive,
+  isUpStopping,
+  readUpStatus,
+  type UpPartStatus,
+  type UpStatus,
+} from '../client/state-dir/status-file.js';
+import { differingDropIns, editedFile } from '../config/config-source.js';
+import { readDropIns } from '../config/drop-in-files.js';
 import type { PathOptions } from '../config/paths.js';
 import { textOf } from '../core/json-fields.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, printJson, printNotice } from '../terminal/terminal.js';
+import { PREVIOUS_RELEASE } from '../version.js';
 import { runningUp } from './running-up.js';
 
 const POLL_MS = 100;
@@ -65,6 +75,7 @@ export function restart(name: string, options: ChangeOptions & PatienceFlags): P
 async function change(request: UpRequest, options: ChangeOptions): Promise<number> {
   const { stateDir, socket, up } = await runningUp(options);
   await refuseOldHost(socket);
+  if (request.type === 'reload') refuseUnreadDropIns(up);
   const remote = await readRemoteJobs(stateDir);
   const changes = await askUp(stateDir, up, request);
   const leaving = [...changes.restarted, ...changes.stopped];
@@ -95,23 +106,41 @@ async function change(request: UpRequest, options: ChangeOptions): Promise<numbe
     });
   else print(...describe(changes, left));
   if (request.type === 'reload') await warnOfIgnoredEdits(stateDir);
-  else if (up.source !== undefined && hasOtherText(up.source) === true) {
-    const { message, fix } = configChanged(up.source);
-    printNotice(`warning: ${message}, and restart keeps the old settings; ${fix}`);
-  }
-  return left.some(({ state }) => state === 'failed') ? ExitCode.unhealthy : ExitCode.done;
+  else warnOfOldSettings(up);
+  const hasFailed = left.some(({ state }) => state === 'failed') || hasNewFaultyFile(up, readUpStatus(stateDir));
+  return hasFailed ? ExitCode.unhealthy : ExitCode.done;
+}
+
+/** @throws CommandError if there are drop-ins, and the host is of a release that would ignore them */
+function refuseUnreadDropIns({ source, version = PREVIOUS_RELEASE }: UpStatus): void {
+  if (source !== undefined && source.dropIns === undefined && readDropIns(source.file).length > 0)
+    throw missingFeatureError(version, 'the folder config.d');
+}
+
+/** Only a new or edited drop-in fails a reload, so that an installer does not fail over another installer's file. */
+function hasNewFaultyFile(before: UpStatus, after: UpStatus | null): boolean {
+  const edited = differingDropIns(before.source?.dropIns, after?.source?.dropIns);
+  return after?.faultyFiles?.some(({ file }) => edited.includes(file)) === true;
+}
+
+function warnOfOldSettings({ source }: UpStatus): void {
+  const file = source && editedFile(source);
+  if (file === undefined) return;
+  const { message, fix } = configChanged(file);
+  printNotice(`warning: ${message}, and restart keeps the old settings; ${fix}`);
 }
 
 /**
  * Warns of edits that a reload does not apply: changed scripts of running executors, configuration tables that a host
- * started on demand ignores, and an `offer` without `sandbox`.
+ * started on demand ignores, an `offer` without `sandbox`, and faulty drop-ins.
  */
 async function warnOfIgnoredEdits(stateDir: string): Promise<void> {
   const up = readUpStatus(stateDir);
   if (up === null) return;
+  printSetupWarnings((up.faultyFiles ?? []).map(faultyFileWarning));
   printSetupWarnings(await editedScriptWarnings(up, up.parts));
   printSetupWarnings(await ignoredTableWarnings(up, stateDir));
-  printSetupWarnings((up.withheldOffers ?? []).map(withheldOfferWarning));
+  printSetupWarnings(withheldOfferWarnings(up.withheldOffers, up.parts));
 }
 
 function consequenceLines(request: UpRequest, remote: readonly BridgeJob[], stateDir: string): string[] {

@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import type { CheckResult } from '@reelhost/daemon/host/host-check';
 import { shellWord } from '@reelhost/protocol/internal';
 import { printSetupWarnings } from '../client/health/setup-warnings.js';
-import { withheldOffersOf, withheldOfferWarning } from '../client/health/withheld-offers.js';
+import { withheldOffersOf, withheldOfferWarnings } from '../client/health/withheld-offers.js';
 import { checkExecutors } from '../config/handover.js';
 import { LOCAL_HOST_CONFIG } from '../config/local-host-config.js';
 import { expandHome, type HostPaths, hostPaths } from '../config/paths.js';
@@ -124,7 +124,7 @@ export async function printReadiness(
   const runsFfmpeg = kept === undefined || kept.executor.some(({ name }) => name === 'ffmpeg');
   const offered = kept === undefined ? [] : offersOf(kept).map(({ task }) => task);
   const withheld = kept === undefined ? [] : withheldOffersOf(kept);
-  printSetupWarnings(withheld.map(withheldOfferWarning));
+  printSetupWarnings(withheldOfferWarnings(withheld, kept?.task ?? []));
   if (!runsFfmpeg && offered.length + withheld.length === 0) {
     const whose = watchEncoderOf(kept) === undefined ? '' : ' from a gateway';
     printNotice(`warning: ${paths.config} has no ffmpeg executor, so this host will take no ffmpeg jobs${whose}.`);

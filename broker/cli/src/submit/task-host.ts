@@ -16,7 +16,7 @@ import {
   type UpStatus,
 } from '../client/state-dir/status-file.js';
 import { openJobHost, reportIfUnstored, stepOf } from '../client/steps/step-request.js';
-import { hasChanged } from '../config/config-source.js';
+import { changedFile } from '../config/config-source.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { configPath, hostPaths } from '../config/paths.js';
 import { fieldsOf, listOf } from '../core/json-fields.js';
@@ -181,7 +181,10 @@ export async function lookUpTask(client: BrokerClient, task: string, awaitsAny =
     const isNamed = own.length > 0;
     const guess = isLoading && (isNamed || names.length === 0) ? [] : [adviceFor(task, names)];
     const unloaded = isNamed ? undefined : await adviceToReload(task, up);
-    const advice = unloaded ?? [...(isLoading ? [describeAbsent(absent)] : []), ...guess].join('; ');
+    const faulty = (isNamed ? [] : (up?.faultyFiles ?? [])).map(
+      ({ file }) => `${file} is faulty (see: reelhost status)`,
+    );
+    const advice = unloaded ?? [...(isLoading ? [describeAbsent(absent)] : []), ...faulty, ...guess].join('; ');
     return {
       ...{ up, isNamed, isUnknown: !isLoading, required: [] },
       warning: `no executor serves the task "${task}"${isLoading ? ' yet' : ''}; ${advice}`,
@@ -205,11 +208,12 @@ function describeAbsent(parts: readonly UpPartStatus[]): string {
 
 /** Advises a reload if the host's configuration file has an unapplied edit that may add the task. */
 async function adviceToReload(task: string, up: UpStatus | null): Promise<string | undefined> {
-  if (up?.source === undefined || !hasChanged(up.source)) return undefined;
-  const { file } = up.source;
-  const { readConfig } = await import('../config/config.js');
-  const config = await readConfig(hostPaths({ config: file })).catch(() => undefined);
-  if (config?.task.some(({ name }) => name === task)) return `it is in ${file}, but not applied yet: reelhost reload`;
+  const file = up?.source && changedFile(up.source);
+  if (up?.source === undefined || file === undefined) return undefined;
+  const { readConfigOrDropIns } = await import('../config/local-config.js');
+  const config = await readConfigOrDropIns(hostPaths({ config: up.source.file })).catch(() => undefined);
+  const table = config?.task.find(({ name }) => name === task);
+  if (table) return `it is in ${table.definedIn ?? up.source.file}, but not applied yet: reelhost reload`;
   const mayBringIt = config === undefined || config.executor.some(({ command }) => command !== undefined);
   return mayBringIt ? `${file} has changed since the host read it; to apply it: reelhost reload` : undefined;
 }

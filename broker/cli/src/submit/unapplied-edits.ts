@@ -6,7 +6,7 @@ import { configChanged } from '../client/health/part-troubles.js';
 import { printSetupWarnings } from '../client/health/setup-warnings.js';
 import type { Trouble } from '../client/health/trouble.js';
 import { isUpAlive, type UpStatus } from '../client/state-dir/status-file.js';
-import { hasOtherText } from '../config/config-source.js';
+import { editedFile } from '../config/config-source.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import type { TaskFacts } from './task-host.js';
 
@@ -23,5 +23,6 @@ export async function warnOfUnappliedEdits({ up, parts, isNamed }: TaskFacts): P
 async function editedConfigWarnings({ config, source }: UpStatus): Promise<Trouble[]> {
   // Skip a host that was started on demand, because `submit` has just reloaded it if its file had changed.
   if (config === LOCAL_HOST || source === undefined) return [];
-  return (await answersSoon(source.file)) && hasOtherText(source) === true ? [configChanged(source)] : [];
+  const file = (await answersSoon(source.file)) ? editedFile(source) : undefined;
+  return file === undefined ? [] : [configChanged(file)];
 }

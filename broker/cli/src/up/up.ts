@@ -11,8 +11,9 @@ import { earlyEndWarning } from '../client/caller/caller-unit.js';
 import { readBrokerStatus } from '../client/health/broker-status.js';
 import { printSetupWarnings } from '../client/health/setup-warnings.js';
 import { strandedWork } from '../client/health/stranded-work.js';
-import { withheldOffersOf, withheldOfferWarning } from '../client/health/withheld-offers.js';
+import { withheldOffersOf, withheldOfferWarnings } from '../client/health/withheld-offers.js';
 import { readConfig, type UpConfig } from '../config/config.js';
+import { hasOnlyDropIns, isAbsent } from '../config/drop-in-files.js';
 import { hiddenGpuWarnings } from '../config/gpu-warnings.js';
 import { insecureDevWarnings } from '../config/insecure-dev.js';
 import { defaultConfig, readLocalConfig } from '../config/local-config.js';
@@ -27,6 +28,7 @@ import { runHost } from './host/host-life.js';
 import { dropInheritance } from './os/inheritance.js';
 import { lastingSocket } from './os/lasting-socket.js';
 import { takeOver } from './os/predecessor.js';
+import { withStartableDropIns } from './plan/drop-in-check.js';
 import type { HostPlan } from './plan/host-plan.js';
 import { requireStartable } from './plan/part-check.js';
 import { planParts } from './plan/plan.js';
@@ -51,14 +53,16 @@ export async function up(options: UpOptions & { config?: string; local?: true | 
   // `readConfig` applies `state_dir` to the default each time, so that a reload notices when the key has been removed.
   const stateDir = local === undefined ? defaultStateDir() : local === true ? undefined : local;
   const paths = hostPaths({ config, stateDir });
-  let isBare = local === undefined && options.check !== true && resumesWithoutConfig(options);
-  if (isBare) printNotice(`${paths.config} does not exist, so this host runs only ffmpeg and queued commands`);
+  const hasDropIns = hasOnlyDropIns(paths.config);
+  let isBare = local === undefined && (hasDropIns || (options.check !== true && resumesWithoutConfig(options)));
+  const work = hasDropIns ? 'ffmpeg, queued commands and what config.d defines' : 'ffmpeg and queued commands';
+  if (isBare) printNotice(`${paths.config} does not exist, so this host runs only ${work}`);
   const read = async (): Promise<UpConfig> => {
     // Stop using the default configuration as soon as the file exists. If the file goes missing later, a reload then
     // fails, instead of returning to the defaults and stopping the configured components.
-    isBare &&= resumesWithoutConfig(options);
-    if (isBare) return defaultConfig(paths);
-    return local === undefined ? readConfig(paths) : readLocalConfig(paths);
+    isBare &&= isAbsent(paths.config);
+    if (isBare) return withStartableDropIns(defaultConfig(paths));
+    return withStartableDropIns(await (local === undefined ? readConfig(paths) : readLocalConfig(paths)));
   };
   return upWith(await read(), options, read);
 }
@@ -74,9 +78,11 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     return { config: next, parts };
   };
   const plan = planOf(config);
-  const withheld = withheldOffersOf(config).map(withheldOfferWarning);
+  const withheld = withheldOfferWarnings(withheldOffersOf(config), config.task);
   if (options.check === true) {
     await requireStartable(config.file, plan.parts);
+    const faults = (config.faultyFiles ?? []).map(({ reason }) => reason);
+    if (faults.length > 0) throw new CommandError(ExitCode.badConfig, faults.join('\n'));
     const [notifier] = config.notify?.command ?? [];
     const problem = notifier === undefined ? null : programProblem(notifier, process.env['PATH']);
     if (problem !== null) printNotice(`warning: [notify] command: ${problem}`);

@@ -2,15 +2,17 @@
 
 import { type PauseTarget, pausesExecutor } from '@reelhost/daemon/pauses/pause-target';
 import { shellWord } from '@reelhost/protocol/internal';
-import { type ConfigSource, hasChanged } from '../../config/config-source.js';
+import { changedFile } from '../../config/config-source.js';
+import { ofFile } from '../../config/drop-in-files.js';
 import { formatDuration } from '../../terminal/amounts.js';
 import { enclosingJob } from '../caller/enclosing-job.js';
 import { isUpAlive, readUpStatus, type UpPartStatus, type UpStatus } from '../state-dir/status-file.js';
 import type { BrokerStatus } from './broker-status.js';
+import { faultyFileWarning } from './faulty-files.js';
 import { isProbing, PROBING_TEXT } from './ffmpeg-probing.js';
 import { possibleServers } from './part-tasks.js';
 import type { Trouble } from './trouble.js';
-import { withheldOfferWarning } from './withheld-offers.js';
+import { withheldOfferWarnings } from './withheld-offers.js';
 
 /** After an executor has run this long without connecting, the warning about it includes advice. */
 export const LOADS_WITHIN_MS = 60_000;
@@ -40,7 +42,9 @@ export function upTroubles(up: UpStatus, broker: BrokerStatus): Trouble[] {
         : 'see: reelhost logs, reelhost doctor';
     const again = formatDuration(Math.max(0, (startsAt ?? 0) - Date.now()));
     const fix = `retrying in ${again}; ${advice}`;
-    return [{ code: 'part_restarting', message: `${name} is not running: ${causeOf(part)}`, fix }];
+    return [
+      { code: 'part_restarting', message: `${name}${ofFile(part.definedIn)} is not running: ${causeOf(part)}`, fix },
+    ];
   });
 }
 
@@ -67,9 +71,10 @@ function isTriedAgain({ phase, startsAt }: UpPartStatus): boolean {
 }
 
 function crashText(part: UpPartStatus): string {
-  if (isTriedAgain(part)) return `${part.name} keeps failing: ${causeOf(part)}`;
+  const name = part.name + ofFile(part.definedIn);
+  if (isTriedAgain(part)) return `${name} keeps failing: ${causeOf(part)}`;
   const state = part.phase === 'failed' ? 'failed and will not be restarted' : 'has not connected since it failed';
-  return `${part.name} ${state}: ${causeOf(part)}`;
+  return `${name} ${state}: ${causeOf(part)}`;
 }
 
 function causeOf({ lastError, reason, lastExit }: UpPartStatus): string {
@@ -105,12 +110,14 @@ export function upWarnings(up: UpStatus, broker: BrokerStatus): Trouble[] {
       fix,
     });
   }
-  if (up.source !== undefined && up.stopping !== true && hasChanged(up.source)) warnings.push(configChanged(up.source));
-  return [...warnings, ...(up.withheldOffers ?? []).map(withheldOfferWarning)];
+  const changed = up.source === undefined || up.stopping === true ? undefined : changedFile(up.source);
+  if (changed !== undefined) warnings.push(configChanged(changed));
+  const faulty = (up.faultyFiles ?? []).map(faultyFileWarning);
+  return [...warnings, ...faulty, ...withheldOfferWarnings(up.withheldOffers, up.parts)];
 }
 
 /** Returns the warning that the configuration file has an edit that the host has not applied. */
-export function configChanged({ file }: ConfigSource): Trouble {
+export function configChanged(file: string): Trouble {
   const message = `${file} has changed since the host read it`;
   return { code: 'config_changed', message, fix: 'to apply it: reelhost reload' };
 }

@@ -21,7 +21,7 @@ import { writeWhole } from '@reelhost/daemon/fs/whole-file';
 import { HOST_FILES } from '@reelhost/daemon/host/host-files';
 import { processMark } from '@reelhost/daemon/platform/processes';
 import { MAX_DISK_WAIT_MS } from '@reelhost/protocol/internal';
-import { hasChanged } from '../../config/config-source.js';
+import { changedFile } from '../../config/config-source.js';
 import type { HostPaths } from '../../config/paths.js';
 import { CommandError, ExitCode, type ExitCodeValue } from '../../exit-codes.js';
 import { NOTE_AFTER_MS, noteBrokerWait } from '../connect/next-broker.js';
@@ -146,7 +146,7 @@ export async function reloadIfChanged(
   { stateDir, socket }: Pick<HostPaths, 'stateDir' | 'socket'>,
   up: UpStatus,
 ): Promise<void> {
-  if (up.source === undefined || up.stopping === true || !isUpAlive(up) || !hasChanged(up.source)) return;
+  if (up.source === undefined || up.stopping === true || !isUpAlive(up) || !changedFile(up.source)) return;
   await refuseOldHost(socket);
   await askUpWithLongTimeout(stateDir, up, { type: 'reload' });
 }

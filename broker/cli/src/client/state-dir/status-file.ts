@@ -8,7 +8,7 @@ import { HOST_FILES, readHostFile, writeHostFile } from '@reelhost/daemon/host/h
 import { isEarlierBoot } from '@reelhost/daemon/platform/boot';
 import { hasProcessEnded, processMark } from '@reelhost/daemon/platform/processes';
 import type { BencherConfig } from '../../config/bencher-table.js';
-import type { ConfigSource } from '../../config/config-source.js';
+import type { ConfigSource, FaultyFile } from '../../config/config-source.js';
 import type { PartVariable, PartView } from '../../config/part.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
 import { version } from '../../version.js';
@@ -20,6 +20,8 @@ export interface UpPartStatus {
   readonly executor?: string | undefined;
   /** The watched folder, if it is a `[[watch]]`. */
   readonly folder?: string | undefined;
+  /** The file of `config.d` that defines it, if any. */
+  readonly definedIn?: string | undefined;
   readonly variables?: readonly PartVariable[] | undefined;
   /** An executor's `stop_sec`. */
   readonly stopSec?: number | undefined;
@@ -103,6 +105,8 @@ export interface UpStatus {
   readonly parts: readonly UpPartStatus[];
   /** The tasks that have `offer`, but are not offered because they lack the key `sandbox`. */
   readonly withheldOffers?: readonly string[];
+  /** The files of `config.d` that the host has left out. */
+  readonly faultyFiles?: readonly FaultyFile[];
   /** The scripts of the running executors. `status --json` leaves them out. */
   readonly scripts?: readonly LoadedScript[];
   /** The result of {@link encodeNextTasks}, if a task is about to restart or stop. `status --json` leaves it out. */
@@ -193,12 +197,13 @@ export function signalUp(up: UpStatus, signal: NodeJS.Signals): void {
 
 /** Converts the supervisor's view of a component to its entry in the status file. */
 export function describePart(part: PartView): Omit<UpPartStatus, 'lastError'> {
-  const { name, executor, folder, variables, stopSec, stopSignal, state } = part;
+  const { name, executor, folder, definedIn, variables, stopSec, stopSignal, state } = part;
   const pid = state.phase === 'running' || state.phase === 'stopping' ? state.pid : null;
   return {
     name,
     executor,
     folder,
+    definedIn,
     variables,
     stopSec,
     stopSignal,

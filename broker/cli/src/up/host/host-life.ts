@@ -18,7 +18,7 @@ import type { HostPlan } from '../plan/host-plan.js';
 import { BrokerLink } from './broker-link.js';
 import { ExecutorLimits } from './executor-limits.js';
 import { HostParts } from './host-parts.js';
-import { answerRequest } from './host-requests.js';
+import { answerRequest, logFaultyFiles } from './host-requests.js';
 import { HostStatus } from './host-status.js';
 import { HostStop } from './host-stop.js';
 import { HostWatches } from './host-watches.js';
@@ -78,6 +78,7 @@ export async function runHost(
         log('warn', 'up.unsafe_script', { part: `task ${task.name}`, reason: `${message}; ${fix}` });
     for (const { message, fix } of insecureDevWarnings(first.config))
       log('warn', 'up.insecure_dev', { reason: `${message}; ${fix}` });
+    logFaultyFiles(first.config, log);
     watches.start();
     host.start(isLazy);
     status.publish();

@@ -1,4 +1,5 @@
 /** Answers the requests that other commands send to `up`. */
+import { faultyFileWarning } from '../../client/health/faulty-files.js';
 import { NO_CHANGES, type UpChanges, type UpRequest } from '../../client/host/requests.js';
 import type { UpConfig } from '../../config/config.js';
 import { CommandError, ExitCode } from '../../exit-codes.js';
@@ -64,6 +65,12 @@ async function reload({ host, status, watches, log, planOf, reread }: RequestDep
   await host.change(next);
   await watches.follow(next.config, changes.applied);
   status.publish();
+  logFaultyFiles(next.config, log);
   log('info', 'up.reloaded', changes);
   return changes;
+}
+
+export function logFaultyFiles({ faultyFiles = [] }: UpConfig, log: HostPieces['log']): void {
+  for (const { message, fix } of faultyFiles.map(faultyFileWarning))
+    log('warn', 'up.file_faulty', { reason: `${message}; ${fix}` });
 }

@@ -27,7 +27,7 @@ export class HostStatus {
   publish(): void {
     if (this.#hasEnded) return;
     const { host, supervisor, limits, log } = this.#pieces;
-    const { stateDir, source, bencher, broker } = host.plan.config;
+    const { stateDir, source, bencher, broker, faultyFiles = [] } = host.plan.config;
     const parts = supervisor.parts.map((part) => ({
       ...describePart(part),
       ...(part.resident && { resident: true }),
@@ -52,6 +52,7 @@ export class HostStatus {
         parts,
         scripts,
         nextTasks: encodeNextTasks(nextTasks),
+        faultyFiles,
         withheldOffers: withheldOffersOf(host.plan.config),
       });
     } catch (error) {

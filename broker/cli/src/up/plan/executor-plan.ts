@@ -171,8 +171,13 @@ function planSentTask(block: TaskConfig, gateway: string, host: Host): PartPlan 
     rules: { ...base.rules, ...(host.config.broker.enabled && { max_concurrency: block.concurrency ?? 1 }) },
     name: `task ${block.name}`,
     settings: fleetTaskSettingsOf(block, gateway, host.config),
-    workingDir: dirname((host.config.source ?? host.config).file),
+    workingDir: folderOf(block, host),
   };
+}
+
+/** The folder of the file that defines a task. */
+function folderOf({ definedIn }: TaskConfig, { config }: Host): string {
+  return dirname(definedIn ?? (config.source ?? config).file);
 }
 
 function planFleetProcess(
@@ -323,7 +328,7 @@ function planTask(block: TaskConfig, host: Host): PartPlan {
     args: [],
     settings: taskSettingsOf(block, host.config, base.rules?.socket ?? host.config.socket, host.logLevel),
     env: { ...base.env, [PARENT_PIPE_VARIABLE]: '1' },
-    workingDir: dirname((host.config.source ?? host.config).file),
+    workingDir: folderOf(block, host),
     isOurs: true,
     isShared: true,
     stopWithinMs: base.stopWithinMs + SCRIPT_SAVE_MS,
@@ -341,7 +346,10 @@ function planProcess(
   block: ProcessConfig & Partial<Pick<TaskConfig, 'allow_env'>>,
   executor: string,
   { config, env }: Host,
-): Pick<PartPlan, 'kind' | 'env' | 'stopWithinMs' | 'stopSec' | 'vital' | 'executor' | 'rules' | 'variables'> {
+): Pick<
+  PartPlan,
+  'kind' | 'env' | 'stopWithinMs' | 'stopSec' | 'vital' | 'executor' | 'rules' | 'variables' | 'definedIn'
+> {
   const socket = socketOf(executor, config);
   const keep = (name: string): boolean => isForExecutors(name) || block.pass_env.includes(name);
   const variables = [...new Set([...block.pass_env, ...(block.allow_env ?? [])])].map((name) => ({
@@ -350,6 +358,7 @@ function planProcess(
   }));
   return {
     ...(variables.length > 0 && { variables }),
+    ...(block.definedIn !== undefined && { definedIn: block.definedIn }),
     kind: 'executor',
     executor,
     rules: { socket },

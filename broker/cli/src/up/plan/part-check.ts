@@ -21,21 +21,31 @@ const SILENT: Refusal = {
   reason: `not checked, because it gave no answer within ${ANSWER_WITHIN_MS / 1_000} s; the host may be busy`,
 };
 
-/**
- * Returns one sentence for each component that could not start.
- * @param warn receives one sentence for each component that could not be checked
- * @param beginWithinMs after this time no further program is run
- */
+/** Returns one sentence for each component that could not start, except those of drop-ins; see drop-in-check.ts. */
 export async function checkParts(
   plans: readonly PartPlan[],
   warn: (text: string, part: string) => void = (text) => printNotice(`warning: ${text}`),
   beginWithinMs = Number.POSITIVE_INFINITY,
 ): Promise<string[]> {
+  const own = plans.filter(({ definedIn }) => definedIn === undefined);
+  return (await findPartFaults(own, warn, beginWithinMs)).map(({ text }) => text);
+}
+
+/**
+ * Returns each component that could not start, with a sentence that says why.
+ * @param warn receives one sentence for each component that could not be checked
+ * @param beginWithinMs after this time no further program is run
+ */
+export async function findPartFaults(
+  plans: readonly PartPlan[],
+  warn: (text: string, part: string) => void,
+  beginWithinMs: number,
+): Promise<{ readonly plan: PartPlan; readonly text: string }[]> {
   const until = performance.now() + beginWithinMs;
   // Check identical commands only once, such as those of several processes of one `[[executor]]` block.
   const kinds = new Map(
     plans.map((plan) => [
-      JSON.stringify([plan.file, plan.args, plan.settings, plan.workingDir, plan.env['PATH']]),
+      JSON.stringify([plan.file, plan.args, plan.settings, plan.workingDir, plan.env['PATH'], plan.definedIn]),
       plan,
     ]),
   );
@@ -45,11 +55,11 @@ export async function checkParts(
     for (const plan of unchecked) refusals.set(plan, await refusalOf(plan, performance.now() > until));
   };
   await Promise.all(Array.from({ length: CHECKS_AT_ONCE }, checkInTurn));
-  const faults: string[] = [];
+  const faults: { plan: PartPlan; text: string }[] = [];
   for (const plan of kinds.values()) {
     const refusal = refusals.get(plan);
     if (refusal?.code === UNANSWERED) warn(`${plan.name}: ${refusal.reason}`, plan.name);
-    else if (refusal != null) faults.push(`${plan.name}: ${refusal.reason}`);
+    else if (refusal != null) faults.push({ plan, text: `${plan.name}: ${refusal.reason}` });
   }
   return faults;
 }
