@@ -1,7 +1,7 @@
 /** Handles the read-only requests `inspect`, `status` and `result`. See docs/reference/local-protocol.md. */
 
 import { type Inspect, JOB_STATES, SESSION_STATES, wholeOfQueue } from '@reelhost/protocol';
-import type { StatsView } from '@reelhost/protocol/internal';
+import { isOwnSoftware, type StatsView } from '@reelhost/protocol/internal';
 import { gpusView } from './dispatch/card-views.js';
 import { heldWaiters } from './dispatch/held-waiters.js';
 import { pausesView } from './dispatch/named-pauses.js';
@@ -228,6 +228,14 @@ function inspectJob(core: Core, peer: Peer, request: Inspect): void {
   answer(core, peer, request, `${view.slice(0, -1)}${more}}`, null);
 }
 
+/** The pids of the clients that belong neither to reelhost nor to a job, and do not use an executor's socket. */
+function clientPids(core: Core): number[] {
+  const clients = [...core.peers.values()].filter(
+    ({ software, fromJob, socket }) => !isOwnSoftware(software) && fromJob === null && socket === null,
+  );
+  return [...new Set(clients.flatMap(({ clientPid }) => clientPid ?? []))];
+}
+
 function statsText(core: Core): string {
   let inFlight = 0;
   for (const peer of core.peers.values()) inFlight += takenSlots(core, peer);
@@ -240,6 +248,7 @@ function statsText(core: Core): string {
   const spoiled = spoiledView(core);
   const needed = countNeededJobs(core, core.policy.startsOwnJobs);
   const neededByDrain = countNeededJobs(core, true);
+  const clients = clientPids(core);
   let waitingParts = 0;
   for (const { state, definition, step } of core.jobs.values()) {
     if (state !== 'executing' && !isFinal(state) && wholeOfQueue(definition.queue) !== undefined) waitingParts++;
@@ -255,6 +264,7 @@ function statsText(core: Core): string {
     journal: { ...journal, jobs, degraded: core.degraded },
     space: spaceView(core),
     connections: core.peers.size,
+    ...(clients.length > 0 && { client_pids: clients }),
     runtimes: listedExecutors(core).length,
     in_flight: inFlight,
     held_slots: heldSlots(core),

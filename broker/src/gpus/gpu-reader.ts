@@ -2,7 +2,7 @@
 import type { GpuQuery, ListedProgram } from '@reelhost/daemon/gpus/listing';
 import { NvidiaSmi } from '@reelhost/daemon/gpus/nvidia-smi';
 import { processesWithVariable } from '@reelhost/daemon/platform/environments';
-import { readProcStat } from '@reelhost/daemon/platform/proc-file';
+import { lineageOf } from '@reelhost/daemon/platform/proc-file';
 import { isWsl } from '@reelhost/daemon/platform/wsl';
 import type { GpuReading, SeenProgram } from '../core/index.js';
 
@@ -23,14 +23,7 @@ export class GpuReader {
 }
 
 function seen(program: ListedProgram): SeenProgram {
-  const lineage: number[] = [];
-  // The parent is read anew in each step, so reused pids could form a loop.
-  for (let pid = program.pid; pid > 0 && !lineage.includes(pid); ) {
-    const stat = readProcStat(pid);
-    if (stat === undefined) break;
-    lineage.push(pid);
-    pid = stat.parent;
-  }
+  const lineage = lineageOf(program.pid);
   // A program that sets its title overwrites its own environment, but not that of its ancestors.
   const [marked] = processesWithVariable('REELHOST_JOB_ID', '', lineage);
   return { ...program, lineage, jobId: marked?.value ?? null };

@@ -222,6 +222,8 @@ const stats = object(
       /** The tasks of jobs that are due and have not started; at most 100. */
       awaited_tasks: list(text),
     },
+    /** The pids of connected clients, except those of reelhost, its executors and jobs. Absent if there are none. */
+    client_pids: list(number),
     /** Why `nvidia-smi` fails. Absent unless a job waits for its answer. */
     gpu_fault: text,
     /** Waiting parts and steps of other jobs. Absent if there are none. */

@@ -42,6 +42,11 @@ export function submitterOf(software: string | null): Submitter {
   return software.startsWith('reelhost-bridge/') ? 'bridge' : 'program';
 }
 
+/** Whether the `software` of a `hello` names one of reelhost's commands, bridges or executors. */
+export function isOwnSoftware(software: string | null): boolean {
+  return /^reelhost( |-bridge\/|-executor-)/.test(software ?? '');
+}
+
 /**
  * Returns who counts as the submitter of a schedule's jobs, from the `software` of the client that declared the
  * schedule.

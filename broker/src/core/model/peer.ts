@@ -94,6 +94,8 @@ export class Peer {
   hasPassiveWait = false;
   /** The running job on whose behalf this client submits jobs. */
   fromJob: string | null = null;
+  /** The pid that a client has given for itself, which is that of its own PID namespace. */
+  clientPid: number | null = null;
   /** The pid of the client's parent process, if that is a shell. */
   shellPid: number | undefined = undefined;
   /** The client's process, if it has sent `owns_steps` and the broker can see that process. */

@@ -46,6 +46,7 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
   peer.hasTimedWait = request.timed_wait === true;
   peer.hasPassiveWait = request.passive_wait === true;
   peer.shellPid = request.shell_pid;
+  if (peer.mode === 'client') peer.clientPid = request.pid ?? null;
   if (request.owns_steps === true) ownerConnected(core, peer, request);
   identify(core, peer);
   if (peer.mode !== 'client') {
@@ -67,7 +68,7 @@ export function hello(core: Core, peer: Peer, request: Hello): void {
       stopExecution(core, { connection: peer, executionId: id }, 'cancel', hold.isKilled);
   }
   const { id: connection, mode, runtimeId, extension, software } = peer;
-  const peerPid = mode === 'client' ? (request.pid ?? null) : peer.pid;
+  const peerPid = peer.clientPid ?? peer.pid;
   const level = mode === 'client' ? 'debug' : 'info';
   log(core, level, 'peer.hello', { name: loggedName(peer), connection, mode, runtimeId, extension, software, peerPid });
 }

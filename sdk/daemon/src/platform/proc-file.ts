@@ -61,3 +61,16 @@ export function readProcFile(task: number | string, name: 'stat' | 'environ'): s
     closeSync(descriptor);
   }
 }
+
+/** Returns a process's pid and those of its ancestors. The list is empty if the process cannot be seen. */
+export function lineageOf(first: number): number[] {
+  const lineage: number[] = [];
+  // The parent is read anew in each step, so reused pids could form a loop.
+  for (let pid = first; pid > 0 && !lineage.includes(pid); ) {
+    const stat = readProcStat(pid);
+    if (stat === undefined) break;
+    lineage.push(pid);
+    pid = stat.parent;
+  }
+  return lineage;
+}
