@@ -62,20 +62,22 @@ export function Jobs({ find, now }: { find: string; now: number }): JSX.Element 
           </button>
         ))}
         <span class="bad">{problem}</span>
-        {[
-          { name: 'Newer', to: cursors.length > 0 && cursors.slice(0, -1) },
-          { name: 'Older', to: next !== null && [...cursors, next] },
-        ].map(({ name, to }) => (
-          <button
-            key={name}
-            type="button"
-            class="quiet"
-            aria-disabled={!to}
-            onClick={() => to && setPaged({ query, cursors: to })}
-          >
-            {name}
-          </button>
-        ))}
+        <div class="pages">
+          {[
+            { name: 'Newer', to: cursors.length > 0 && cursors.slice(0, -1) },
+            { name: 'Older', to: next !== null && [...cursors, next] },
+          ].map(({ name, to }) => (
+            <button
+              key={name}
+              type="button"
+              class="quiet"
+              aria-disabled={!to}
+              onClick={() => to && setPaged({ query, cursors: to })}
+            >
+              {name}
+            </button>
+          ))}
+        </div>
       </nav>
     </List>
   );
