@@ -2,7 +2,8 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { copyBeforeJob, settleCopies } from '@reelhost/daemon/kept/task-copies';
+import { copyBeforeJob } from '@reelhost/daemon/kept/task-copies';
+import { settleCopies } from '@reelhost/daemon/kept/task-settling';
 import { WatchedJob } from '@reelhost/daemon/tasks/watched-job';
 import { keptTexts, requires, Scope, TestFleet } from '@reelhost/fixtures/harness';
 import { preloadFfmpeg } from '@reelhost/fixtures/media';

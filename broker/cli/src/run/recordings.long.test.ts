@@ -173,7 +173,7 @@ describe('an encode of piped input', { timeout: 120_000 }, () => {
     expect(framesOf(join(keptPath((await ended).err), 'taken/talk.mov'))).toBeGreaterThan(FRAMES / 3);
     fs.rmSync(at(`taken/${KEPT}`));
     await user.ok('run', '--', '-i', 'film.nut', '-c', 'copy', 'next.mov');
-    const [folder] = fs.readdirSync(at(`taken/${KEPT}`));
+    const folder = fs.readdirSync(at(`taken/${KEPT}`)).find((name) => name.startsWith('recording-'));
     expect(framesOf(at(`taken/${KEPT}/${folder}/talk.mov`))).toBeGreaterThan(FRAMES / 3);
   });
 

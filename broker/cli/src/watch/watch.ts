@@ -14,6 +14,7 @@ import { asCommandError } from '../client/connect/broker-access.js';
 import { INTERRUPTED } from '../client/progress/job-progress.js';
 import { takeOwnerUmask } from '../config/owner-umask.js';
 import { watchParentPipe } from '../config/parent-pipe.js';
+import { runningHost } from '../config/paths.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { type Delay, isDiskFault } from './disks/disk-faults.js';
 import { findWriteFault } from './disks/filled-disk.js';
@@ -145,6 +146,7 @@ class Watcher {
     while (!this.#isStopped) {
       if (performance.now() >= sweepAt) {
         for (const parent of [folder, out].filter(Boolean)) await sweepSpares(parent, { isBeforeJob: false });
+        await sweepSpares(runningHost(options).stateDir);
         sweepAt = performance.now() + SWEEP_MS;
       }
       // Count the running jobs before the scan, which leaves out their files. If a job ended during the scan, a later

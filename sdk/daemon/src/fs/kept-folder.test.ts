@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,6 +19,14 @@ test('the folder is named after the user, and is private also after a chmod', ()
   fs.chmodSync(path, 0o755);
   makeKeptFolder(parent);
   expect(fs.statSync(path).mode & 0o777).toBe(0o700);
+});
+
+test('git adds nothing of the folder, also of one that an earlier release has made', () => {
+  fs.mkdirSync(join(keptFolderIn(parent), 'lasting'), { recursive: true });
+  for (const name of ['result', `${keptFolderIn('.')}/lasting/copy`]) fs.writeFileSync(join(parent, name), '');
+  makeKeptFolder(parent);
+  const added = execFileSync('sh', ['-ec', 'git init -q; git add -A; git ls-files'], { cwd: parent, encoding: 'utf8' });
+  expect(added).toBe('result\n');
 });
 
 test('a missing parent is not created', () => {

@@ -2,7 +2,7 @@
  * Names and creates `.reelhost-kept-UID`, the private folder in which reelhost keeps a user's files from being lost.
  * Each user has a separate one, because several users may write into one output folder.
  */
-import { chmodSync, constants, lstatSync, mkdtempSync, rmdirSync } from 'node:fs';
+import { chmodSync, constants, lstatSync, mkdtempSync, rmdirSync, writeFileSync } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { Refusal } from '../process/refusal.js';
@@ -34,6 +34,7 @@ export async function keptParentOf(top: string, folder: string): Promise<string>
 
 /**
  * Creates this user's kept folder in `parent`, with mode 0700, and flushes its name. An existing one is made private.
+ * Either gets a `.gitignore`, so that `git add -A` in the output folder publishes no copy.
  * @returns its path
  * @throws Refusal `kept_folder_taken` if the name is a link, a file or another user's folder; the error of the file
  *   system, which is ENOENT if `parent` is missing
@@ -54,7 +55,16 @@ export function makeKeptFolder(parent: string): string {
     // FAT and some shares store no modes.
     throwIfDiskError(error);
   }
+  hideFromGit(join(path, '.gitignore'));
   return path;
+}
+
+function hideFromGit(file: string): void {
+  try {
+    if (!lstatSync(file, { throwIfNoEntry: false })?.size) writeFileSync(file, '*\n', { mode: 0o600, flush: true });
+  } catch {
+    // A full disk must not prevent a copy by rename. The next use of the folder tries again.
+  }
 }
 
 /** FAT, SMB and an NFS server that maps users give this user's new folders another owner. */

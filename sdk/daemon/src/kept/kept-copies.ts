@@ -1,9 +1,9 @@
 /**
  * Puts a user's file into the kept folder before a job replaces it. The copy of `a/b.txt` is `lasting/a/b.txt.~TIME~`,
- * which stays for good, or `spare/a/b.txt.~TIME~`, which spare-copies.ts removes in time.
+ * which stays for good, or has that path below `edited` or `spare`, which edited-copies.ts and spare-copies.ts limit.
  *
  * A copy replaces nothing, gets its name only when it is complete, and is on the disk before the caller may destroy the
- * original. The failure of a lasting copy is thrown, and that of a spare one is ignored.
+ * original. The failure of a spare copy is ignored, and that of any other is thrown.
  */
 import { hash, randomUUID } from 'node:crypto';
 import * as fs from 'node:fs/promises';
@@ -16,10 +16,13 @@ import { type ByteName, pathBelow, shownPath } from './byte-paths.js';
 import { FILES_AT_ONCE } from './in-batches.js';
 import { endingOf, noteSpare } from './spare-copies.js';
 
+/** The subfolder of the kept folder. */
+export type CopyKind = 'lasting' | 'edited' | 'spare';
+
 export interface Original {
   /** The file's path below the parent of the kept folder. */
   readonly name: ByteName;
-  readonly isLasting: boolean;
+  readonly kind: CopyKind;
   /** Another path to the file, from a caller that holds its folder open or has followed a link. */
   readonly through?: string | Buffer | undefined;
 }
@@ -84,10 +87,11 @@ export async function removeIncompleteCopies(parent: string, job?: string): Prom
 export async function dropCopy(parent: string, copy: ByteName): Promise<void> {
   const kept = keptFolderIn(parent);
   try {
-    await fs.unlink(pathBelow(kept, copy));
+    // A move by rename has left only the folders.
+    await fs.unlink(pathBelow(kept, copy)).catch(ignoring('ENOENT'));
     for (let at = dirname(copy); at.includes('/'); at = dirname(at)) await fs.rmdir(pathBelow(kept, at as ByteName));
   } catch {
-    // Somebody else has removed the copy, or its folder holds others.
+    // Somebody else has removed the folder, or it holds other copies.
   }
   await noteSpare(parent, copy, false);
 }
@@ -128,15 +132,15 @@ async function keepAll(
 ): Promise<(ByteName | undefined)[]> {
   let kept: string | undefined;
   const folders = new Map<string, boolean>();
-  const keepOne = async ({ name, isLasting, through }: Original): Promise<ByteName | undefined> => {
+  const keepOne = async ({ name, kind, through }: Original): Promise<ByteName | undefined> => {
     kept ??= makeKeptFolder(parent);
     const root = kept;
-    const stem = `${isLasting ? 'lasting' : 'spare'}/${name}` as ByteName;
+    const stem = `${kind}/${name}` as ByteName;
     const copy = await keep(through ?? pathBelow(parent, name), (file) => nameInNewFolders(file, root, stem));
     if (copy === undefined) return undefined;
     // The loop ends at '.', the kept folder itself.
     for (let at: string = stem; at !== '.'; at = dirname(at))
-      folders.set(dirname(at), isLasting || folders.get(dirname(at)) === true);
+      folders.set(dirname(at), kind !== 'spare' || folders.get(dirname(at)) === true);
     await noteSpare(parent, copy, true);
     return copy;
   };
@@ -145,12 +149,12 @@ async function keepAll(
     const batch = files.slice(at, at + FILES_AT_ONCE);
     const results = await Promise.allSettled(batch.map(keepOne));
     copies.push(...results.map((result) => (result.status === 'fulfilled' ? result.value : undefined)));
-    const failed = results.find((result, each) => result.status === 'rejected' && batch[each]?.isLasting === true);
+    const failed = results.find((result, each) => result.status === 'rejected' && batch[each]?.kind !== 'spare');
     if (failed?.status === 'rejected') throw new KeepError(failed.reason, copies);
   }
-  for (const [folder, isLasting] of folders)
+  for (const [folder, isRequired] of folders)
     await flushFolder(pathBelow(keptFolderIn(parent), folder as ByteName)).catch((error: unknown) => {
-      if (isLasting) throw new KeepError(error, copies);
+      if (isRequired) throw new KeepError(error, copies);
     });
   return copies;
 }
@@ -167,7 +171,7 @@ async function nameInNewFolders(file: string | Buffer, kept: string, stem: ByteN
   }
 }
 
-/** A lasting copy has failed. `copies` are those that were made before, in the order of the files. */
+/** A copy that is not spare has failed. `copies` are those that were made before, in the order of the files. */
 export class KeepError extends Error {
   constructor(
     override readonly cause: unknown,

@@ -10,15 +10,24 @@ import { dirname } from 'node:path';
 import { keptFolderIn, makeKeptFolder } from '../fs/kept-folder.js';
 import { diskSpace } from '../platform/disk-space.js';
 import { type ByteName, pathBelow } from './byte-paths.js';
+import { inBatches } from './in-batches.js';
 
 interface Spare {
   /** The path below the kept folder. */
   readonly path: ByteName;
   readonly stem: string;
   readonly madeAt: number;
+  /** Its size in whole blocks, once a limit has needed it. */
+  bytes?: number;
 }
 
 const GIB = 2 ** 30;
+/** The state directory holds this many bytes of spare copies, and a disk that is only somewhat short keeps as many. */
+export const NEWEST_BYTES: number = GIB;
+/** Under this much free space, any spare copy goes. */
+const MIN_FREE_BYTES = GIB;
+const RESERVE_MARGIN_BYTES = GIB / 4;
+const BLOCK_BYTES = 4_096;
 const MAX_AGE_MS = 30 * 86_400_000;
 const MAX_PER_NAME = 10;
 /** How long one listing serves, so that a job does not cost more among many copies. */
@@ -52,43 +61,76 @@ export async function limitSpares(parent: string, copies: readonly ByteName[]): 
     for (const spare of older.sort(oldestFirst).slice(0, 1 - MAX_PER_NAME)) await remove(parent, spares, spare);
 }
 
-/** Removes the spare copies that are 30 days old. Before a job, it also removes the oldest while the disk is short. */
-export async function sweepSpares(parent: string, { isBeforeJob = true, now = Date.now() } = {}): Promise<void> {
-  if ((await lstat(`${keptFolderIn(parent)}/spare`).catch(() => undefined)) === undefined) return;
+/**
+ * Removes the spare copies that are 30 days old. Before a job, it also removes the oldest while the disk is short, but
+ * the newest 1 GiB of them only while less than 1 GiB is free.
+ * @param reserveBytes for the state directory, the free space under which its host takes no work
+ */
+export async function sweepSpares(
+  parent: string,
+  { isBeforeJob = true, now = Date.now(), reserveBytes = 0 } = {},
+): Promise<void> {
+  if ((await lstat(keptFolderIn(parent)).catch(() => undefined)) === undefined) return;
   const known = await sparesIn(parent);
   for (const spare of known.values()) if (now - spare.madeAt >= MAX_AGE_MS) await remove(parent, known, spare);
-  if (!isBeforeJob) return;
+  const space = isBeforeJob ? await diskSpace(parent).catch(() => undefined) : undefined;
+  if (!space?.totalBytes) return;
+  const urgentBytes = Math.max(MIN_FREE_BYTES, reserveBytes + RESERVE_MARGIN_BYTES) - space.freeBytes;
+  const wantedBytes = Math.max(urgentBytes, missingBytesOf(space));
+  if (wantedBytes <= 0) return;
   // Count the removed bytes instead of measuring again, because Btrfs and XFS free them late.
-  const missingBytes = await freeUp(parent, known, await shortageOf(parent));
+  let missingBytes = urgentBytes - (await freeUp(parent, await beyondNewest(parent), wantedBytes));
+  missingBytes -= await freeUp(parent, [...known.values()], missingBytes);
   if (missingBytes <= 0) return;
   listings.delete(parent);
-  await freeUp(parent, await sparesIn(parent), missingBytes);
+  await freeUp(parent, [...(await sparesIn(parent)).values()], missingBytes);
+}
+
+/** Removes all but the newest 1 GiB of spare copies. @param fresh count as the newest, whatever their time */
+export async function capSpares(parent: string, fresh: readonly ByteName[]): Promise<void> {
+  await freeUp(parent, await beyondNewest(parent, new Set(fresh)), Number.POSITIVE_INFINITY);
 }
 
 /** Removes all spare copies. Call it when a job has filled the disk, which may not look short once that job has failed. */
 export async function removeSpares(parent: string): Promise<void> {
   if ((await lstat(`${keptFolderIn(parent)}/spare`).catch(() => undefined)) === undefined) return;
   listings.delete(parent);
-  await freeUp(parent, await sparesIn(parent), Number.POSITIVE_INFINITY);
+  await freeUp(parent, [...(await sparesIn(parent)).values()], Number.POSITIVE_INFINITY);
 }
 
 /** The bytes that a disk lacks. It is short under 1 GiB, or under both 10 % and 50 GiB. */
 export function missingBytesOf({ freeBytes, totalBytes }: Record<'freeBytes' | 'totalBytes', number>): number {
-  return totalBytes === 0 ? 0 : Math.max(GIB, Math.min(totalBytes / 10, 50 * GIB)) - freeBytes;
+  return totalBytes === 0 ? 0 : Math.max(MIN_FREE_BYTES, Math.min(totalBytes / 10, 50 * GIB)) - freeBytes;
 }
 
-function shortageOf(parent: string): Promise<number> {
-  return diskSpace(parent).then(missingBytesOf, () => 0);
+/** Returns the spare copies that do not fit into 1 GiB beside the newer ones that do. */
+async function beyondNewest(parent: string, fresh: ReadonlySet<ByteName> = new Set()): Promise<Spare[]> {
+  const spares = [...(await sparesIn(parent)).values()];
+  const unmeasured = spares.filter(({ bytes }) => bytes === undefined);
+  await inBatches(unmeasured, async (spare) => {
+    const stats = await lstat(pathBelow(keptFolderIn(parent), spare.path)).catch(() => undefined);
+    spare.bytes = stats === undefined ? 0 : Math.ceil(Math.max(stats.size, 1) / BLOCK_BYTES) * BLOCK_BYTES;
+  });
+  let leftBytes = NEWEST_BYTES;
+  if (spares.reduce((sum, { bytes = 0 }) => sum + bytes, 0) <= leftBytes) return [];
+  spares.sort((a, b) => Number(fresh.has(b.path)) - Number(fresh.has(a.path)) || oldestFirst(b, a));
+  return spares.filter(({ bytes = 0 }) => {
+    if (bytes > leftBytes) return true;
+    leftBytes -= bytes;
+    return false;
+  });
 }
 
-/** @returns the bytes that are still missing */
-async function freeUp(parent: string, spares: Map<string, Spare>, bytes: number): Promise<number> {
-  let missingBytes = bytes;
-  for (const spare of bytes > 0 ? [...spares.values()].sort(oldestFirst) : []) {
-    if (missingBytes <= 0) break;
-    missingBytes -= await remove(parent, spares, spare);
+/** Removes the oldest of `candidates` until it has freed `bytes`. @returns the bytes that it has freed */
+async function freeUp(parent: string, candidates: Spare[], bytes: number): Promise<number> {
+  if (bytes <= 0) return 0;
+  const spares = await sparesIn(parent);
+  let freedBytes = 0;
+  for (const spare of candidates.sort(oldestFirst)) {
+    if (freedBytes >= bytes) break;
+    freedBytes += await remove(parent, spares, spare);
   }
-  return missingBytes;
+  return freedBytes;
 }
 
 /** Removes a copy, and the folders that this leaves empty. @returns the bytes that it frees */

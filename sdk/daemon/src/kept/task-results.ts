@@ -26,8 +26,10 @@ export interface Result {
   /** The path below the output folder. */
   readonly name: ByteName;
   readonly stats: BigIntStats;
-  /** Whether it is `{out}` or `{out}.*`, or lies in such a folder, and is not behind a link. */
+  /** Whether it is `{out}` or `{out}.*`, or lies in such a folder. */
   readonly isMain: boolean;
+  /** Whether it is the target of a link, or lies in such a folder. */
+  readonly isLinked: boolean;
   /** The real path of the file, if `name` is a link that stands for it. */
   readonly through?: Buffer | undefined;
 }
@@ -77,7 +79,8 @@ export async function findResults(
     if (!isMain && others.some((other) => continues(key, other))) continue;
     const path = byteName(join(dirname(name), entry));
     const target = await targetOf(pathBelow(folder, path));
-    for (const result of await resultsAt(folder, path, isMain && target === undefined, target)) results.push(result);
+    for (const result of await resultsAt(folder, path, target))
+      results.push({ ...result, isMain, isLinked: target !== undefined });
   }
   return { results, isFresh: listing !== recent };
 }
@@ -112,13 +115,17 @@ async function list(folder: string): Promise<Listing> {
 }
 
 /** Sockets and pipes are left out, because they hold no data. */
-async function resultsAt(folder: string, name: ByteName, isMain: boolean, through?: Buffer): Promise<Result[]> {
+async function resultsAt(
+  folder: string,
+  name: ByteName,
+  through?: Buffer,
+): Promise<Omit<Result, 'isMain' | 'isLinked'>[]> {
   const path = pathBelow(folder, name);
   const stats = await lstat(through ?? path, { bigint: true }).catch(isOutOfReach);
-  if (stats?.isFile() === true || stats?.isSymbolicLink() === true) return [{ name, stats, isMain, through }];
+  if (stats?.isFile() === true || stats?.isSymbolicLink() === true) return [{ name, stats, through }];
   if (stats?.isDirectory() !== true || (await isClosed(path))) return [];
   const names = ((await readdir(path, 'latin1').catch(isAbsent)) ?? []).filter(
     (inner) => !inner.startsWith('.reelhost-'),
   );
-  return (await inBatches(names, (inner) => resultsAt(folder, `${name}/${inner}` as ByteName, isMain))).flat();
+  return (await inBatches(names, (inner) => resultsAt(folder, `${name}/${inner}` as ByteName))).flat();
 }

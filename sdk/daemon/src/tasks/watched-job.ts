@@ -10,9 +10,12 @@ import { writeWhole } from '../fs/whole-file.js';
 import type { ByteName } from '../kept/byte-paths.js';
 import type { ResultPlace } from '../kept/task-results.js';
 
-/** What a watch knows about the results under one input's name. Files are identified by their `fileMark`. */
+/**
+ * What a watch knows about the results under one input's name. A file's content is identified by its `fileMark`, and its
+ * name by its `nameMarkOf`. A file with a known name and other content has been edited.
+ */
 export interface KnownResults {
-  /** The files that the watch's jobs have made. */
+  /** The contents and, since 0.17.0, the names of the files that the watch's jobs have made. */
   readonly results: readonly string[];
   /** Those of `results` whose input has left. */
   readonly inherited?: readonly string[] | undefined;
@@ -33,10 +36,15 @@ export interface KeepOrder {
   readonly keepsNothing: boolean;
   /** Set if the task may have edited this input during its last job. `name` is relative to the watched `folder`. */
   readonly input?: { readonly folder: string; readonly name: string } | undefined;
+  /** The free space in the state directory under which the host takes no work. Since 0.17.0. */
+  readonly reserveBytes?: number | undefined;
 }
 
-/** Whose a file is. Only the copy of an `own` one is spare. */
-export type Origin = 'own' | 'inherited' | 'foreign';
+/** Whose a file is. `edited` and `own` ones come from an input that is still there, and `inherited` ones do not. */
+export type Origin = 'own' | 'edited' | 'inherited' | 'foreign';
+
+/** Whose kept folder holds a copy: that of the state directory, or that of the file's own folder. */
+export type Place = 'state' | 'kept';
 
 /** A file as it was before the job. */
 export interface EarlierFile {
@@ -45,12 +53,16 @@ export interface EarlierFile {
   readonly origin: Origin;
   /** The path of its copy below the kept folder. */
   readonly copy?: ByteName | undefined;
+  /** If this is unset, the copy lies as with `kept`, but may be an earlier job's, so it never moves. Since 0.17.0. */
+  readonly place?: Place | undefined;
 }
 
 export interface KeepReport {
   /** Set from the copying until the job has ended and its equal copies are dropped. */
   readonly before?: {
     readonly at: number;
+    /** The output folder's disk. Since 0.17.0. */
+    readonly device?: number | undefined;
     readonly files: readonly EarlierFile[];
     readonly input?: EarlierFile | undefined;
   };
@@ -67,7 +79,7 @@ const FOLDER = 'watched-jobs';
 
 export class WatchedJob {
   constructor(
-    private readonly stateDir: string,
+    readonly stateDir: string,
     readonly id: string,
   ) {}
 
@@ -77,22 +89,26 @@ export class WatchedJob {
     writeWhole(this.#file('order'), JSON.stringify(order));
   }
 
+  hasOrder(): boolean {
+    return existsSync(this.#file('order'));
+  }
+
   /** Returns undefined unless a watch has submitted the job. @throws if the order cannot be read */
   readOrder(): KeepOrder | undefined {
-    if (!existsSync(this.#file('order'))) return undefined;
+    if (!this.hasOrder()) return undefined;
     const order = JSON.parse(readOwnedFile(this.#file('order'))) as KeepOrder;
     return existsSync(this.#file('left')) ? { ...order, hasLeft: true } : order;
   }
 
   /** Records that the input has left while the job waits, because the task will read whichever file has its name. */
   noteInputLeft(): void {
-    if (existsSync(this.#file('order'))) writeWhole(this.#file('left'), '');
+    if (this.hasOrder()) writeWhole(this.#file('left'), '');
   }
 
-  /** Never throws. Without a report, equal copies stay and the next job's copies are lasting, so nothing is lost. */
+  /** Never throws. Without a report, equal copies stay and the next job's copies are not spare, so nothing is lost. */
   writeReport(report: KeepReport): void {
     try {
-      if (existsSync(this.#file('order'))) writeWhole(this.#file('report'), JSON.stringify(report), { flush: false });
+      if (this.hasOrder()) writeWhole(this.#file('report'), JSON.stringify(report), { flush: false });
     } catch {
       // The disk of the state directory is full.
     }

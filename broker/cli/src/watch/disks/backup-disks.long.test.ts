@@ -18,8 +18,10 @@ function writeResult(folder: string) {
 }
 
 async function backUpResults(disk: string) {
+  // The state directory has no room, so the copies go straight to this disk.
+  const reserveBytes = Number.MAX_SAFE_INTEGER;
   const out = { folder: `${disk}/done`, name: 'a', others: [] };
-  const order = { out, known: { results: [] }, hasLeft: true, keepsNothing: false };
+  const order = { out, known: { results: [] }, hasLeft: true, keepsNothing: false, reserveBytes };
   await copyBeforeJob(new WatchedJob(await scope.tempDir(), 'job'), order);
 }
 
@@ -62,7 +64,8 @@ describe.runIf(requires('faulty-disk'))("a folder's backup", { timeout: 60_000 }
     await disk.fail({ call: 'write', lasting: true });
     await expect(backUpResults(disk.dir)).rejects.toMatchObject({ code: 'EIO' });
     const entries = readdirSync(`${disk.backing}/done`, { recursive: true, withFileTypes: true });
-    expect(entries.filter((entry) => entry.isFile()).map(({ name }) => name)).toEqual(['page']);
+    const files = entries.filter((entry) => entry.isFile() && entry.name !== '.gitignore');
+    expect(files.map(({ name }) => name)).toEqual(['page']);
   });
 
   test.runIf(requires('program:rclone'))('is made once on a mount of rclone', async () => {

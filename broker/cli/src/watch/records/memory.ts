@@ -54,7 +54,7 @@ export interface Memo {
    * True if this file has replaced another file of the same name, whose results now need lasting copies. Since 0.12.0.
    */
   readonly displaces?: boolean | undefined;
-  /** The fingerprints of the outputs made for this file name. The copy of one that still matches is spare. */
+  /** The fingerprints and names of the outputs made for this file name, see `KnownResults`. */
   readonly results: readonly string[];
   /**
    * The fingerprints in `results` of the files that an earlier file with the same name has left, such as a playlist's

@@ -1,6 +1,6 @@
 /**
  * Fingerprints the outputs of an encode, so that the file's next encode may replace them. A result that its owner has
- * edited gets no fingerprint.
+ * edited gets no fingerprint, but its name is recorded like any other.
  */
 import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -10,6 +10,7 @@ import { isBackup } from '@reelhost/daemon/fs/backups';
 import { isDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { isPlaylist } from '@reelhost/daemon/fs/playlist-file';
 import { RecentListings } from '@reelhost/daemon/fs/recent-listings';
+import { nameMarkOf } from '@reelhost/daemon/kept/origins';
 import { fieldsOf, listOf, numberOf, textOf } from '../../core/json-fields.js';
 import type { Memo } from '../records/memory.js';
 
@@ -26,7 +27,7 @@ export function outputsOf(result: unknown): { readonly path: string; readonly by
 }
 
 /**
- * Returns the fingerprints of the job's outputs that nobody has edited since an executor wrote them. If the executor
+ * Returns the names of the job's outputs, and the fingerprints of those that nobody has edited since. If the executor
  * has stored no fingerprints, an output counts as unedited if it has the size given in `result`.
  * @param known the fingerprints of other jobs' results for this file name. An output that matches one is unedited too,
  *   because such a job may have rewritten it. That happens when a file leaves the folder, returns and reuses its old
@@ -38,7 +39,8 @@ export function resultFingerprints(stateDir: string, job: string, result: unknow
   return outputsOf(result).flatMap(({ path, bytes }) => {
     const fingerprint = currentFingerprint(path);
     if (fingerprint === undefined) return [];
-    return ours.has(fingerprint) || (noted === undefined && fingerprint.startsWith(`${bytes}:`)) ? fingerprint : [];
+    const isUnedited = ours.has(fingerprint) || (noted === undefined && fingerprint.startsWith(`${bytes}:`));
+    return isUnedited ? [fingerprint, nameMarkOf(path)] : nameMarkOf(path);
   });
 }
 

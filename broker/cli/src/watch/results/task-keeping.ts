@@ -11,8 +11,11 @@ import { dirname, join, relative } from 'node:path';
 import { isSameFile } from '@reelhost/chunked/internal';
 import { keptParentOf } from '@reelhost/daemon/fs/kept-folder';
 import { stateDirOf } from '@reelhost/daemon/host/state-dir';
-import { fewNames, keptResultsText, shownCopy } from '@reelhost/daemon/kept/kept-copies';
-import { copyBeforeJob, settleCopies } from '@reelhost/daemon/kept/task-copies';
+import { JobCopies } from '@reelhost/daemon/kept/job-copies';
+import { fewNames, keptResultsText } from '@reelhost/daemon/kept/kept-copies';
+import { sweepSpares } from '@reelhost/daemon/kept/spare-copies';
+import { copyBeforeJob } from '@reelhost/daemon/kept/task-copies';
+import { copiesOf, settleCopies } from '@reelhost/daemon/kept/task-settling';
 import { type KeepOrder, type KeepReport, WatchedJob } from '@reelhost/daemon/tasks/watched-job';
 import type { BrokerClient } from '@reelhost/sdk';
 import { inspect } from '../../client/connect/connection.js';
@@ -45,13 +48,17 @@ export class TaskKeeping {
     const { name, results, inherited, madeDuring } = next;
     const path = join(out, outName);
     const parent = this.outNames === undefined ? out : await keptParentOf(out, dirname(path));
+    const reserveBytes = client.terms.hostReserveBytes;
     const order: KeepOrder = {
       out: this.outNames && { folder: parent, name: relative(parent, path), others: this.outNames.longerThan(outName) },
       known: { results, inherited, madeDuring },
       hasLeft: next.displaces === true,
       keepsNothing: options.backup === false,
       input: this.#mayBeEdited(next) ? { folder, name } : undefined,
+      reserveBytes,
     };
+    // A host whose disk is full refuses the job, so its executor would not get to sweep.
+    await sweepSpares(this.stateDir, { reserveBytes });
     if (order.out === undefined && order.input === undefined && !order.keepsNothing) return undefined;
     // An earlier or a second watch may have submitted the job, which may have overwritten the old results by now.
     if ((await findEntries(client, id)).length > 0) return undefined;
@@ -98,8 +105,8 @@ export class TaskKeeping {
   }
 
   #report(file: string, job: WatchedJob, report: KeepReport, order: KeepOrder | undefined): void {
-    const folder = order?.out?.folder ?? '';
-    const unsettled = report.before?.files.flatMap(({ copy }) => (copy ? shownCopy(folder, copy) : [])) ?? [];
+    const places = new JobCopies(job, order?.out?.folder ?? '');
+    const unsettled = copiesOf(report.before?.files ?? []).map((copy) => places.pathOf(copy).toString());
     const [kept, uncopied = []] = [[...report.kept, ...unsettled], report.uncopied];
     const warn = (message: string): void =>
       this.setup.reporter.report({ event: 'warning', file, job: job.id, message });

@@ -1,7 +1,7 @@
 /**
  * Remembers which job has delivered each output, in one file for each output folder in the state directory. A line holds
- * three digests: of the output's name, of its fingerprint and task, and of its fingerprint and job. The last line of a
- * name counts.
+ * four digests: of the output's name, of its fingerprint and task, of its fingerprint and job, and since 0.17.0 of its
+ * task alone. The last line of a name counts.
  *
  * Nothing here is flushed or throws, because a missing line only makes the file's next copy a lasting one.
  */
@@ -17,8 +17,8 @@ export interface JobKey {
   readonly cwd?: string | undefined;
 }
 
-/** Who has made a file, if nobody has edited it since. */
-export type Maker = 'job' | 'task' | 'other';
+/** Who has made a file's content. `editor` is somebody who has changed an output of the same task. */
+export type Maker = 'job' | 'task' | 'editor' | 'other';
 
 const FOLDER = 'delivered';
 /** The record of a folder goes when nothing was delivered there for this long. */
@@ -51,10 +51,11 @@ export class DeliveredFiles {
 
   makerOf(name: string, mark: string): Maker {
     this.#byName ??= this.#read();
-    const [, task, job] = this.#byName.get(digest(name))?.split(' ') ?? [];
-    const [, ownTask, ownJob] = this.#lineOf(name, mark).split(' ');
+    const [, task, job, owner] = this.#byName.get(digest(name))?.split(' ') ?? [];
+    const [, ownTask, ownJob, ownOwner] = this.#lineOf(name, mark).split(' ');
     if (job === ownJob) return 'job';
-    return task === ownTask ? 'task' : 'other';
+    if (task === ownTask) return 'task';
+    return owner === ownOwner ? 'editor' : 'other';
   }
 
   /** @param marks the fingerprint of each delivered file, by its name */
@@ -71,7 +72,7 @@ export class DeliveredFiles {
   }
 
   #lineOf(name: string, mark: string): string {
-    return [name, [name, mark, this.key.task], [name, mark, this.#job]].map(digest).join(' ');
+    return [name, [name, mark, this.key.task], [name, mark, this.#job], [name, this.key.task]].map(digest).join(' ');
   }
 
   #read(): ReadonlyMap<string, string> {

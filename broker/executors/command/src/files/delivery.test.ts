@@ -183,7 +183,15 @@ test('files are replaced and folders merged, and nothing of a lost run stays', a
   await delivery.fetch(session, files(['.lost']));
   await deliver(files(['.txt', '.d/b']));
   const copy = expect.stringMatching(/^\/done\/.reelhost-kept-\d+\/lasting\/a.txt.~\d+~: old$/);
-  expect(contents()).toEqual([copy, '/done/a.d/b: new', '/done/a.d/kept: old', '/done/a.png: old', '/done/a.txt: new']);
+  const ignored = expect.stringMatching(/\/\.gitignore: \*\n$/);
+  expect(contents()).toEqual([
+    ignored,
+    copy,
+    '/done/a.d/b: new',
+    '/done/a.d/kept: old',
+    '/done/a.png: old',
+    '/done/a.txt: new',
+  ]);
 });
 
 test('another job removes what a dead process has left, but not the files of a job that runs', async () => {

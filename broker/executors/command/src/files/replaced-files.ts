@@ -12,9 +12,10 @@ import { markOf } from '@reelhost/daemon/encodes/local-run';
 import { throwIfDiskError } from '@reelhost/daemon/fs/disk-errors';
 import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { type ByteName, byteName, shownPath } from '@reelhost/daemon/kept/byte-paths';
-import { type KeepError, moveToKept, nameAsCopy, shownCopy } from '@reelhost/daemon/kept/kept-copies';
+import { limitEdited } from '@reelhost/daemon/kept/edited-copies';
+import { type CopyKind, type KeepError, moveToKept, nameAsCopy, shownCopy } from '@reelhost/daemon/kept/kept-copies';
+import { KIND_OF, nameMarkOf, originRule } from '@reelhost/daemon/kept/origins';
 import { limitSpares, sweepSpares } from '@reelhost/daemon/kept/spare-copies';
-import { originRule } from '@reelhost/daemon/kept/task-copies';
 import { flushFolder } from '@reelhost/daemon/platform/flush';
 import { isWithin } from '@reelhost/daemon/tasks/task-sandbox';
 import type { KeepOrder, WatchedJob } from '@reelhost/daemon/tasks/watched-job';
@@ -32,8 +33,6 @@ export interface ReplacedFile {
   /** Whether it is kept even if the same job has made it. */
   readonly isProtected: boolean;
 }
-
-type CopyKind = 'lasting' | 'spare' | 'none';
 
 export class ReplacedFiles {
   /** The folder that holds the kept folder. */
@@ -83,19 +82,19 @@ export class ReplacedFiles {
     for (const file of files) {
       const stats = await lstat(through + file.name, { bigint: true }).catch(throwIfDiskError);
       const kind = stats === undefined ? 'none' : kindOf(file, stats);
-      if (stats !== undefined) this.#replacedMarks.add(markOf(stats));
+      if (stats !== undefined) this.#replacedMarks.add(markOf(stats)).add(nameMarkOf(this.folder + file.name));
       const name = byteName(relative(this.#parent, this.folder + file.name));
-      if (kind !== 'none') originals.push({ file, name, isLasting: kind === 'lasting', through: through + file.name });
+      if (kind !== 'none') originals.push({ file, name, kind, through: through + file.name });
     }
     const copies = await moveToKept(this.#parent, originals).catch(
       (error: KeepError) => throwIfDiskError(error.cause) ?? error.copies,
     );
     const paths = new Map<string, string>();
-    for (const [at, { file, isLasting }] of originals.entries()) {
+    for (const [at, { file, kind }] of originals.entries()) {
       const copy = copies[at];
       if (copy !== undefined) this.#copies.push(copy);
       if (copy !== undefined) paths.set(file.name, shownCopy(this.#parent, copy));
-      else if (isLasting) paths.set(file.name, await this.#keepBeside(file.name, through));
+      else if (kind !== 'spare') paths.set(file.name, await this.#keepBeside(file.name, through));
     }
     this.#kept.push(...paths.values());
     return paths;
@@ -108,22 +107,25 @@ export class ReplacedFiles {
       const stats = await lstat(through + name, { bigint: true }).catch(() => undefined);
       if (stats?.isFile() === true) marks.set(name, markOf(stats));
     }
+    await limitEdited(this.#parent, this.#copies);
     if (this.#watched === undefined) return this.#delivered?.add(marks);
     await limitSpares(this.#parent, this.#copies);
     const { files, order } = this.#watched;
     const report = files.readReport();
     const { results, inherited = [] } = report?.known ?? order.known;
     const gone = new Set([...this.#replacedMarks, ...inherited]);
-    const older = order.hasLeft ? [] : results.filter((mark) => !gone.has(mark)).slice(-MAX_OUTPUTS);
-    const known = { results: [...new Set([...older, ...marks.values()])] };
+    const older = order.hasLeft ? [] : results.filter((mark) => !gone.has(mark)).slice(-2 * MAX_OUTPUTS);
+    const made = [...marks].flatMap(([name, mark]) => [mark, nameMarkOf(this.folder + name)]);
+    const known = { results: [...new Set([...older, ...made])] };
     files.writeReport({ ...report, known, kept: [...(report?.kept ?? []), ...this.#kept] });
   }
 
-  #rule(): (file: ReplacedFile, stats: BigIntStats) => CopyKind {
+  #rule(): (file: ReplacedFile, stats: BigIntStats) => CopyKind | 'none' {
     if (this.#watched === undefined)
       return ({ name, isProtected }, stats) => {
         const maker = this.#delivered?.makerOf(name, markOf(stats)) ?? 'other';
         if (maker === 'other') return 'lasting';
+        if (maker === 'editor') return 'edited';
         return maker === 'task' || isProtected ? 'spare' : 'none';
       };
     const { files, order } = this.#watched;
@@ -134,7 +136,7 @@ export class ReplacedFiles {
     const copied = new Map(report?.before?.files.map(({ name, mark, copy }) => [name, copy && mark]));
     return ({ name }, stats) => {
       if (copied.get(byteName(relative(this.#parent, this.folder + name))) === markOf(stats)) return 'none';
-      return originOf(stats) === 'own' ? 'spare' : 'lasting';
+      return KIND_OF[originOf(this.folder + name, stats)];
     };
   }
 

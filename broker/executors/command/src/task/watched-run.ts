@@ -14,7 +14,8 @@ export async function keepingResults<Result>(
   const watched = watchedJobOf(job);
   if (watched === undefined || watched.order.keepsNothing) return work();
   const { files, order } = watched;
-  const { copyBeforeJob, copyFailureText, settleCopies, UNSTARTED } = await import('@reelhost/daemon/kept/task-copies');
+  const { copyBeforeJob, copyFailureText, UNSTARTED } = await import('@reelhost/daemon/kept/task-copies');
+  const { settleCopies } = await import('@reelhost/daemon/kept/task-settling');
   const folders = [order.out?.folder, order.input?.folder].filter((folder) => folder !== undefined);
   await waitForDisks(folders, job.signal, run);
   await copyBeforeJob(files, order, job.signal).catch((cause: unknown) => {

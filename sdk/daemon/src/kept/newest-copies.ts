@@ -1,9 +1,9 @@
-/** Finds an existing lasting copy of a file, so that a folder that is refilled every night has each result kept once. */
+/** Finds an existing copy of a file, so that a folder that is refilled every night has each result kept once. */
 import { readdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { keptFolderIn } from '../fs/kept-folder.js';
 import { type ByteName, pathBelow } from './byte-paths.js';
-import { copyStemOf } from './kept-copies.js';
+import { copyStemOf, type Original } from './kept-copies.js';
 import { ENDING } from './spare-copies.js';
 
 /** The newest copy of each stem in one folder. */
@@ -15,13 +15,13 @@ const LISTING_MS = 60_000;
 
 const largeListings = new Map<string, { readonly listedAt: number; readonly newest: Newest }>();
 
-/** Returns a function for one job, which finds the newest lasting copy of a name. That copy may have been removed. */
-export function newestLastingIn(parent: string): (name: ByteName) => Promise<ByteName | undefined> {
+/** Returns a function for one job, which finds the newest copy of a name and kind. That copy may have been removed. */
+export function newestCopyIn(parent: string): (file: Original) => Promise<ByteName | undefined> {
   for (const [key, { listedAt }] of largeListings)
     if (performance.now() - listedAt > LISTING_MS) largeListings.delete(key);
   const listings = new Map<string, Promise<Newest>>();
-  return async (name) => {
-    const stem = copyStemOf(`lasting/${name}` as ByteName);
+  return async ({ name, kind }) => {
+    const stem = copyStemOf(`${kind}/${name}` as ByteName);
     const listing = listings.get(dirname(stem)) ?? list(keptFolderIn(parent), dirname(stem) as ByteName);
     listings.set(dirname(stem), listing);
     return (await listing).get(stem);
