@@ -11,13 +11,19 @@ import type { Journal } from './journal/journal.js';
 import type { LateReplies } from './late-replies.js';
 import type { Connection } from './socket/connection.js';
 import type { CommandOrders } from './state/command-orders.js';
+import type { OutputRead } from './state/output-pages.js';
 import type { OutputStore } from './state/output-store.js';
 import type { SessionDirectories } from './state/session-directories.js';
+
+/** A connection gets no further page of output while it has this much to read, however many pages it requests. */
+const OUTPUT_BACKLOG_BYTES = 2_097_152;
+/** The space in a frame for a reply to `read_output`, without its parts. */
+const OUTPUT_REPLY_BYTES = 2_048;
 
 export interface EffectParts extends Connections {
   readonly journal: Pick<Journal, 'readArgs'>;
   readonly directories: SessionDirectories;
-  readonly output: Pick<OutputStore, 'write' | 'changed' | 'remove' | 'noteGpuPeak'> | undefined;
+  readonly output: Pick<OutputStore, 'write' | 'read' | 'changed' | 'remove' | 'noteGpuPeak'> | undefined;
   readonly orders: CommandOrders | undefined;
   readonly gpus: Pick<GpuReader, 'read'>;
   readonly lateReplies: LateReplies;
@@ -88,6 +94,8 @@ export class Effects {
         return this.parts.take({ kind: 'closed', from: effect.to });
       case 'writeOutput':
         return this.parts.output?.write(effect);
+      case 'readOutput':
+        return this.#readOutput(effect);
       case 'removeSessionDirectory':
         return this.#removeDirectory(effect.sessionId);
       case 'unpinSession':
@@ -120,6 +128,14 @@ export class Effects {
     const connection = this.parts.open.get(to);
     if (connection?.queue(text, isPaced) === true) this.#dirty.add(connection);
     return connection;
+  }
+
+  #readOutput(read: OutputRead): void {
+    const { open, output, settings } = this.parts;
+    const connection = open.get(read.to);
+    if (connection === undefined || output === undefined) return;
+    const most = Math.min(OUTPUT_BACKLOG_BYTES, settings.extensionMaxFrameBytes) - OUTPUT_REPLY_BYTES;
+    this.#send(read.to, output.read(read, most - connection.backlog), false);
   }
 
   #unpin(sessionId: string, jobId: string): void {

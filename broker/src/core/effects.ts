@@ -50,6 +50,19 @@ export type Effect =
       readonly offset: number;
       readonly data: string;
     }
+  /** Answers `read_output` from the job's files, which by then have all output that earlier effects write. */
+  | {
+      readonly kind: 'readOutput';
+      readonly to: ConnectionId;
+      readonly requestId: string;
+      readonly jobId: string;
+      readonly cursor: string;
+      /** Whether no more output can come. */
+      readonly isOver: boolean;
+      readonly isStep: boolean;
+      /** Whether the job's outcome says that its output could not be stored. */
+      readonly wasNotKept: boolean;
+    }
   /**
    * Removes the stored environment variables and standard input of a job that has succeeded. If `jobId` names the
    * stored request (order) of a schedule, removes that whole request.

@@ -5,6 +5,7 @@ import { markHeldByStop } from './dispatch/held-waiters.js';
 import { brokerError } from './dispatch/settlement.js';
 import { cancelJob } from './handlers/cancellation.js';
 import { holdForClient, releaseForClient } from './handlers/client-holds.js';
+import { readOutput } from './handlers/output-reads.js';
 import { setPriority } from './handlers/priority.js';
 import { removeJob } from './handlers/removal.js';
 import { retryJob } from './handlers/retry.js';
@@ -124,6 +125,7 @@ const HANDLERS: { readonly [T in Request['type']]: Handler<T> } = {
     watchRegistry(core, peer, request);
   },
   inspect,
+  read_output: readOutput,
   retry: retryJob,
   set_priority: setPriority,
   remove: removeJob,

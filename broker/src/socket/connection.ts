@@ -37,6 +37,7 @@ export class Connection {
   /** The total length, in characters, of the replies to this connection in the commit batch numbered `turn`. */
   repliedChars = 0;
   #texts: string[] = [];
+  #queuedChars = 0;
   /** False once the connection has broken the protocol or is being closed. */
   reading = true;
   /** Whether reading is paused because the peer has left too much data unread. */
@@ -72,6 +73,11 @@ export class Connection {
   /** Bytes waiting to be read by the peer. */
   get waitingBytes(): number {
     return this.socket.destroyed ? 0 : this.socket.writableLength;
+  }
+
+  /** About how many bytes the peer has yet to read, including the queued messages. */
+  get backlog(): number {
+    return this.waitingBytes + this.#queuedChars;
   }
 
   get isFull(): boolean {
@@ -115,6 +121,7 @@ export class Connection {
   /** Queues a message for the next {@link flush}. Returns true if it is the first one. */
   queue(text: string, isPaced = false): boolean {
     if (!isPaced) this.#unpacedChars += text.length;
+    this.#queuedChars += text.length;
     return this.#texts.push(text) === 1;
   }
 
@@ -126,6 +133,7 @@ export class Connection {
     if (this.#texts.length === 0 || !this.socket.writable) return true;
     const bytes = encodeFrames(this.#texts);
     this.#texts = [];
+    this.#queuedChars = 0;
     if (this.socket.write(bytes)) this.#unpacedChars = 0;
     else this.fullSince = Math.min(this.fullSince, awakeClock.now());
     const waiting = this.socket.writableLength;

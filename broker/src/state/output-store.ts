@@ -19,6 +19,7 @@ import { OutputWriter } from '@reelhost/daemon/output/writer';
 import { isJobId } from '@reelhost/protocol';
 import type { Effect, Settings } from '../core/index.js';
 import type { MaintenanceTask } from '../guards/housekeeping.js';
+import { type OutputRead, outputReply } from './output-pages.js';
 
 export interface KnownJobs {
   /** The job id of each execution, by execution id. */
@@ -103,6 +104,11 @@ export class OutputStore implements MaintenanceTask {
     writer.write(stream, Buffer.from(data, 'base64'), offset);
     if (wasWhole && writer.problem !== undefined)
       this.log.warn({ event: 'job.log', jobId: source.jobId, msg: `output is not kept: ${writer.problem}` });
+  }
+
+  /** Returns the reply to `read_output`, with at most `spaceChars` characters of output. */
+  read(read: OutputRead, spaceChars: number): string {
+    return outputReply(this.directory, read, spaceChars);
   }
 
   noteGpuPeak({ jobId, peak }: Extract<Effect, { kind: 'noteGpuPeak' }>): void {

@@ -322,6 +322,7 @@ export type BrokerMessage =
   | (Base<'watching'> & { readonly job_ids: readonly string[]; readonly unknown: readonly string[] })
   | (Base<'retried'> & { readonly job_id: string; readonly job: JobView; readonly revived: readonly string[] })
   | (Base<'priority_set'> & { readonly job_id: string; readonly priority: number })
+  | (Base<'output_read'> & { readonly job_id: string; readonly parts: RawJson; readonly next_cursor: string | null })
   | (Base<'removed'> & { readonly job_id: string })
   | (Base<'jobs_ended'> & EndedJobs)
   | (Base<'hold_state'> & { readonly state: 'held' | 'wanted' | 'refused'; readonly message: string })

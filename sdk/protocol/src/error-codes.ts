@@ -88,6 +88,13 @@ export const ERROR_CODES = {
   retry_rejected: row('none', false, false, true, 'the job cannot run again; reason says why'),
   priority_rejected: row('none', false, false, true, 'the job does not wait; reason is running, finished or step'),
   remove_rejected: row('none', false, false, true, 'the job must be kept; reason says why'),
+  output_rejected: row(
+    'none',
+    false,
+    false,
+    true,
+    'no output can be read; reason is owner_only, session or unreadable',
+  ),
   run_rejected: row('none', false, false, true, 'the schedule cannot run now; reason is overlap or owner_only'),
   step_rejected: row('peer', false, false, true, 'the step can neither run nor be replayed; reason says why'),
   invalid_policy: row('host', false, false, true, 'the policy file is unreadable or wrong; nothing has changed'),

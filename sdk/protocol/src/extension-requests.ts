@@ -36,6 +36,7 @@ export function readExtensionRequest(envelope: Envelope, limits: RequestLimits =
       | 'output'
       | 'watch_registry'
       | 'inspect'
+      | 'read_output'
       | 'retry'
       | 'set_priority'
       | 'remove'
@@ -75,6 +76,14 @@ export function readExtensionRequest(envelope: Envelope, limits: RequestLimits =
     }
     case 'inspect':
       return readInspect(envelope);
+    case 'read_output': {
+      const job_id = envelope.value('job_id');
+      const cursor = envelope.value('cursor') ?? '';
+      if (!isJobId(job_id)) return refuse('invalid_job_id', BAD_JOB_ID);
+      return cursor === '' || isBoundedText(cursor, MAX_CURSOR_BYTES)
+        ? accept({ type: 'read_output', request_id, job_id, cursor })
+        : refuse('invalid_request', 'cursor must be next_cursor of the page before');
+    }
     case 'retry': {
       const job_id = envelope.value('job_id');
       return isJobId(job_id) ? accept({ type: 'retry', request_id, job_id }) : refuse('invalid_job_id', BAD_JOB_ID);

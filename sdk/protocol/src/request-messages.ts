@@ -327,6 +327,8 @@ export type Request =
   | (Base<'watch_registry'> & { readonly task_prefix: string })
   | (Base<'retry'> & { readonly job_id: string })
   | (Base<'set_priority'> & { readonly job_id: string; readonly priority: number })
+  /** An empty `cursor` is the start of the job's output. */
+  | (Base<'read_output'> & { readonly job_id: string; readonly cursor: string })
   | (Base<'remove'> & { readonly job_id: string })
   /** Repeating the request with the same `submission_id` creates no second job. */
   | (Base<'run_schedule'> & { readonly schedule_id: string; readonly submission_id: string | undefined })

@@ -43,6 +43,7 @@ export const EXTENSION_REQUESTS: ReadonlySet<string> = new Set<RequestType>([
   'output',
   'watch_registry',
   'inspect',
+  'read_output',
   'retry',
   'set_priority',
   'remove',
@@ -144,6 +145,7 @@ export function parseRequest(envelope: Envelope, context: RequestContext): Reque
     case 'output':
     case 'watch_registry':
     case 'inspect':
+    case 'read_output':
     case 'retry':
     case 'set_priority':
     case 'remove':

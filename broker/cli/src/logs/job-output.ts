@@ -1,26 +1,10 @@
 /** Formats the stored output of a job for display. */
-import { type GapReason, jobFolder, type OutputStream, outputDirOf, piecesIn } from '@reelhost/daemon/output/pieces';
+import { gapText } from '@reelhost/daemon/output/gap-text';
+import { jobFolder, type OutputStream, outputDirOf, piecesIn } from '@reelhost/daemon/output/pieces';
 import { readOutput } from '@reelhost/daemon/output/reader';
 
 /** How much of each stream is shown. `reelhost follow` shows the rest. */
 const TAIL_BYTES = 262_144;
-
-const GAPS: Readonly<Record<GapReason, string>> = {
-  limit: 'over the limit max_output_bytes or max_output_total_bytes',
-  full: 'the disk was full',
-  dropped: 'the executor could not deliver it in time',
-  failed: 'a file could not be written, or is damaged',
-};
-
-const STEP_LIMITS = 'over the limit max_step_output_bytes, or max_output_bytes for standard error';
-
-export function gapText(
-  { reason, bytes }: { readonly reason: GapReason; readonly bytes?: number },
-  isStep = false,
-): string {
-  const why = isStep && reason === 'limit' ? STEP_LIMITS : GAPS[reason];
-  return `${bytes === undefined ? 'output is' : `${bytes} bytes of output are`} missing here: ${why}`;
-}
 
 /** Identifies the job's last run that printed something. Returns undefined if no output is kept. */
 export function lastOutputRun(stateDir: string, jobId: string): string | undefined {

@@ -1,8 +1,8 @@
 /** Copies ffmpeg's log from a job's output to standard error, above the progress line. Measurements are in that log. */
 import { StringDecoder } from 'node:string_decoder';
+import { gapText } from '@reelhost/daemon/output/gap-text';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { type OutputPart, OutputReader } from '@reelhost/daemon/output/reader';
-import { gapText } from '../logs/job-output.js';
 import type { ProgressLine } from '../terminal/progress-line.js';
 import { printable } from '../terminal/terminal.js';
 

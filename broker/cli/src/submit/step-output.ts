@@ -8,6 +8,7 @@
  */
 import { createHash } from 'node:crypto';
 import { setImmediate as nextRound } from 'node:timers/promises';
+import { gapText } from '@reelhost/daemon/output/gap-text';
 import { type OutputStream, outputDirOf } from '@reelhost/daemon/output/pieces';
 import { writeReadPosition } from '@reelhost/daemon/output/read-position';
 import { type OutputPart, OutputReader, readOutput } from '@reelhost/daemon/output/reader';
@@ -17,7 +18,6 @@ import { requireStateDir } from '../client/connect/connection.js';
 import { reportUndelivered, type Step, startAfresh } from '../client/steps/step-request.js';
 import { fieldsOf, numberOf, textOf } from '../core/json-fields.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
-import { gapText } from '../logs/job-output.js';
 import { printNotice } from '../terminal/terminal.js';
 
 const USE_A_FILE = 'let it write large output to a file';

@@ -1,8 +1,9 @@
 /** Follows the end of a job's output, in bounded memory and with bounded work per poll. */
+
+import { gapText } from '@reelhost/daemon/output/gap-text';
 import { outputDirOf } from '@reelhost/daemon/output/pieces';
 import { type OutputPart, OutputReader } from '@reelhost/daemon/output/reader';
 import { isJobId } from '@reelhost/protocol';
-import { gapText } from '../logs/job-output.js';
 
 const TAIL_BYTES = 262_144;
 /** Reading starts this many lines before the end, so a long job's earlier output is skipped. */

@@ -6,6 +6,7 @@
 
 import { fstatSync } from 'node:fs';
 import { setImmediate as nextRound } from 'node:timers/promises';
+import { gapText, removalText } from '@reelhost/daemon/output/gap-text';
 import { type OutputStream, outputDirOf, outputRemovedAt } from '@reelhost/daemon/output/pieces';
 import { EARLIER_LINES, LineTail, type OutputPart, OutputReader } from '@reelhost/daemon/output/reader';
 import type { ReportedFacts } from '@reelhost/protocol/internal';
@@ -14,7 +15,6 @@ import { shortId } from '../client/jobs/job-ids.js';
 import { fieldsOf, textOf } from '../core/json-fields.js';
 import { ExitCode } from '../exit-codes.js';
 import { readJobLog } from '../logs/job-log.js';
-import { gapText } from '../logs/job-output.js';
 import { ProgressLine } from '../terminal/progress-line.js';
 import { canRedraw, printNotice } from '../terminal/terminal.js';
 
@@ -108,10 +108,7 @@ export class OutputFollower {
     await this.#copied;
     this.line.end();
     const { id, since = 0 } = this.job;
-    if ((outputRemovedAt(outputDirOf(this.stateDir), id) ?? -1) >= since)
-      this.#gap(
-        `the output of ${shortId(this.job)} was removed, by "reelhost remove" or to keep all output within max_output_total_bytes`,
-      );
+    if ((outputRemovedAt(outputDirOf(this.stateDir), id) ?? -1) >= since) this.#gap(removalText(shortId(this.job)));
     else if (this.#attempt === undefined) await this.#showRemains(outcome);
     if (outcome.state !== 'completed') this.#endLine();
   }

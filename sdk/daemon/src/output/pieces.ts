@@ -54,8 +54,19 @@ export function outputRemovedAt(outputDir: string, jobId: string): number | unde
   return statSync(jobFolder(outputDir, jobId) + REMOVED, { throwIfNoEntry: false })?.mtimeMs;
 }
 
-export function pathOf(folder: string, { run, attempt, tag, offset, gap }: Piece): string {
-  return join(folder, `${run}.${attempt}.${tag}.${offset}${gap === undefined ? '' : `.${gap}`}`);
+export function pathOf(folder: string, piece: Piece): string {
+  return join(folder, nameOf(piece));
+}
+
+export function nameOf({ run, attempt, tag, offset, gap }: Piece): string {
+  return `${run}.${attempt}.${tag}.${offset}${gap === undefined ? '' : `.${gap}`}`;
+}
+
+/** Returns undefined if the file name is not that of a piece. */
+export function pieceNamed(name: string): Piece | undefined {
+  const [, run, attempt, tag, offset, gap] = NAME.exec(name) ?? [];
+  if (tag === undefined) return undefined;
+  return { run: Number(run), attempt: Number(attempt), tag, offset: Number(offset), gap: gap as Piece['gap'] };
 }
 
 /** Lists a folder's pieces in reading order. A missing folder has none. */
@@ -66,12 +77,7 @@ export function piecesIn(folder: string): Piece[] {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
   }
-  const pieces = names.flatMap((name) => {
-    const [, run, attempt, tag, offset, gap] = NAME.exec(name) ?? [];
-    if (tag === undefined) return [];
-    return { run: Number(run), attempt: Number(attempt), tag, offset: Number(offset), gap: gap as Piece['gap'] };
-  });
-  return pieces.sort(comparePieces);
+  return names.flatMap((name) => pieceNamed(name) ?? []).sort(comparePieces);
 }
 
 export function comparePieces(a: Piece, b: Piece): number {

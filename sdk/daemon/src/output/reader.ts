@@ -20,6 +20,27 @@ export type OutputPart =
   /** A run begins. */
   | { readonly kind: 'run'; readonly run: number; readonly attempt: number };
 
+/** Where a reader of one piece stands. */
+export interface RecordPosition {
+  /** The position in the file. */
+  readonly position: number;
+  readonly stream: OutputStream;
+  /** Bytes of the current record that are still to come. */
+  readonly left: number;
+}
+
+/** Where a reader of all runs stands, so that another reader can go on from there. */
+export interface ReaderPosition {
+  readonly piece: Piece;
+  /** The offset of the next byte in the run. */
+  readonly offset: number;
+  readonly isInGap: boolean;
+  readonly record: RecordPosition;
+}
+
+const FILE_START: RecordPosition = { position: 0, stream: 'stdout', left: 0 };
+const FILE_END: RecordPosition = { ...FILE_START, position: Number.MAX_SAFE_INTEGER };
+
 /** How a log in a job's result begins if it holds only the end of the job's standard error. */
 export const EARLIER_LINES = '[earlier lines are in';
 
@@ -51,6 +72,8 @@ export class OutputReader {
   /** The offset of the next byte in the run. */
   #offset = 0;
   #isInGap = false;
+  /** Whether the piece at which this reader has resumed is gone, and no later piece of its run shows the gap. */
+  #isCutOff = false;
   /** Where reading starts: the first piece, and the offset in its run of the first byte to return. */
   #start: { readonly piece: Piece; readonly offset: number } | undefined;
 
@@ -84,12 +107,40 @@ export class OutputReader {
     }
   }
 
-  /** Everything that is new since the last call. */
-  *read(): Generator<OutputPart> {
+  /** The position after the last part, unless that is a `run`. Undefined before the first part. */
+  get position(): ReaderPosition | undefined {
+    const record = this.#file?.position ?? FILE_END;
+    return this.#piece && { piece: this.#piece, offset: this.#offset, isInGap: this.#isInGap, record };
+  }
+
+  /** Goes on where another reader has stopped. Call it before {@link read}. */
+  resume({ piece, offset, isInGap, record }: ReaderPosition): void {
+    const pieces = piecesIn(this.#folder);
+    // If the run is not there, the folder was removed, and all runs in it are newer.
+    const run = pieces.find(({ tag }) => tag === piece.tag)?.run ?? 0;
+    for (const other of pieces) if (other.run <= run) this.#passed.add(other.tag);
+    this.#piece = piece;
+    this.#offset = offset;
+    this.#isInGap = isInGap;
+    try {
+      if (piece.gap === undefined) this.#file = new PieceFile(pathOf(this.#folder, piece), record);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+      this.#isCutOff = run > 0 && this.#next()?.tag !== piece.tag;
+    }
+  }
+
+  /** Everything that is new since the last call, in parts of at most `blockBytes`. */
+  *read(blockBytes = READ_BYTES): Generator<OutputPart> {
+    if (this.#isCutOff && !this.#isInGap) {
+      this.#isCutOff = false;
+      this.#isInGap = true;
+      yield { kind: 'gap', reason: 'limit' };
+    }
     for (;;) {
       // Check for a successor before reading, because only then is the piece's end known to be final.
       const isComplete = this.#next() !== undefined;
-      for (const part of this.#file?.read() ?? []) {
+      for (const part of this.#file?.read(blockBytes) ?? []) {
         const skipped = this.#piece?.tag === this.#start?.piece.tag ? (this.#start?.offset ?? 0) - this.#offset : 0;
         if (part.kind === 'bytes') this.#offset += part.bytes.length;
         this.#isInGap = part.kind === 'gap';
@@ -196,38 +247,47 @@ function bytesOf(path: string): Buffer {
  */
 export class PieceFile {
   readonly #fd: number;
-  #position = 0;
-  #stream: OutputStream = 'stdout';
-  /** Bytes of the current record that are still to come. */
-  #left = 0;
+  #position: number;
+  #stream: OutputStream;
+  #left: number;
 
-  constructor(path: string) {
+  constructor(path: string, { position, stream, left }: RecordPosition = FILE_START) {
     this.#fd = openSync(path, 'r');
+    this.#position = position;
+    this.#stream = stream;
+    this.#left = left;
+  }
+
+  /** The position after the last part that {@link read} has yielded. */
+  get position(): RecordPosition {
+    return { position: this.#position, stream: this.#stream, left: this.#left };
   }
 
   /**
    * Yields the data that is new since the last call. It joins consecutive records of one stream, so that the consumer
    * needs only one write for many short lines.
    */
-  *read(): Generator<OutputPart> {
+  *read(blockBytes = READ_BYTES): Generator<OutputPart> {
     for (;;) {
-      const size = Math.min(fstatSync(this.#fd).size - this.#position, READ_BYTES);
+      const from = this.#position;
+      const size = Math.min(fstatSync(this.#fd).size - from, blockBytes);
       if (size < (this.#left === 0 ? HEADER_BYTES : 1)) return;
       const block = Buffer.allocUnsafe(size);
-      const length = readSync(this.#fd, block, 0, size, this.#position);
+      const length = readSync(this.#fd, block, 0, size, from);
       let [at, start, end] = [0, 0, 0];
       while (at < length) {
         if (this.#left === 0) {
           if (length - at < HEADER_BYTES) break;
           const stream = STREAMS[block.readUInt8(at) - 1];
           if (stream !== this.#stream && end > start) {
+            this.#position = from + at;
             yield { kind: 'bytes', stream: this.#stream, bytes: block.subarray(start, end) };
             start = end;
           }
           if (stream === undefined) {
             // The record names no valid stream, for example because a power cut has left zeros. Skip the rest of the
             // piece.
-            this.#position = Number.POSITIVE_INFINITY;
+            this.#position = FILE_END.position;
             yield { kind: 'gap', reason: 'failed' };
             return;
           }
@@ -239,7 +299,7 @@ export class PieceFile {
         [at, end] = [at + taken, end + taken];
         this.#left -= taken;
       }
-      this.#position += at;
+      this.#position = from + at;
       if (end > start) yield { kind: 'bytes', stream: this.#stream, bytes: block.subarray(start, end) };
     }
   }
