@@ -141,7 +141,10 @@ function objectField(envelope: Envelope, name: string): JsonObject {
 
 /** The `job` of a reply. */
 export function readJob(envelope: Envelope): JobInfo {
-  const job = objectField(envelope, 'job') as unknown as JobView;
+  return jobInfo(objectField(envelope, 'job') as unknown as JobView);
+}
+
+export function jobInfo(job: JobView): JobInfo {
   return {
     id: job.id,
     task: job.task,

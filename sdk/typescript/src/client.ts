@@ -22,6 +22,8 @@ import {
   type ReplyWaitOptions,
   type StepOwnerOptions,
 } from './client-connection.js';
+import { type JobPage, type JobQuery, listedJobs } from './client-jobs.js';
+import { type OutputOptions, readOutput } from './client-output.js';
 import {
   type EnqueueRequest,
   enqueueFields,
@@ -280,6 +282,19 @@ export class BrokerClient implements ConnectionOwner {
     return readJob(await this.#connection.request('status', { job_id: jobId }, REPEATABLE));
   }
 
+  /** A page of jobs, newest first. Those of one final state come in the order of their ends. @throws BrokerError */
+  async jobs({ state, task, queue, limit, cursor }: JobQuery = {}): Promise<JobPage> {
+    const tasks = task === undefined ? undefined : [task];
+    const { data, nextCursor } = await this.inspect('jobs', {
+      state,
+      tasks,
+      queue,
+      limit,
+      cursor: cursor ?? undefined,
+    });
+    return { jobs: listedJobs(data, queue), nextCursor };
+  }
+
   /**
    * The result of a completed job.
    * @throws BrokerError `result_not_ready`, `task_failed`, `job_cancelled`, `not_found` …
@@ -526,7 +541,10 @@ export class BrokerClient implements ConnectionOwner {
   }
 
   #handle(watched: WatchedJob, job: JobInfo | undefined, conflict: boolean): JobHandle {
-    return new Handle(watched, job, conflict, (options) => this.cancel(watched.jobId, options));
+    const { jobId } = watched;
+    const output = (options?: OutputOptions): ReturnType<JobHandle['output']> =>
+      readOutput(this.#connection, jobId, options);
+    return new Handle(watched, job, conflict, (options) => this.cancel(jobId, options), output);
   }
 }
 

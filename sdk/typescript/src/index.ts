@@ -29,6 +29,8 @@ export {
   type RetryReply,
   type SessionRequest,
 } from './client.js';
+export type { JobPage, JobQuery, ListedJob } from './client-jobs.js';
+export type { OutputOptions, OutputPart } from './client-output.js';
 export type { EnqueueRequest, JobTerms, ScheduleRequest } from './client-requests.js';
 export type {
   JobInfo,

@@ -1,5 +1,6 @@
 /** Implements the handle through which a producer follows a job's outcome and progress, and cancels it. */
 import type { ProgressReport } from '@reelhost/protocol';
+import type { OutputOptions, OutputPart } from './client-output.js';
 import type { JobInfo, JobOutcome } from './client-views.js';
 import { Deferred } from './deferred.js';
 import { LatestValues } from './latest-values.js';
@@ -31,6 +32,11 @@ export interface JobHandle {
   readonly outcome: Promise<JobOutcome>;
   /** Yields the job's progress, starting with the latest report, until the job ends. A slow reader skips reports. */
   progress(): AsyncIterable<ProgressReport>;
+  /**
+   * Yields what the job prints, from its first run on, until it has ended and stopped. The job never waits for a reader.
+   * @throws BrokerError `output_rejected` with a reason, `not_found`, `job_expired`, `not_supported`
+   */
+  output(options?: OutputOptions): AsyncIterable<OutputPart>;
   /** Cancels the job; with `waitMs` (at most 20,000) the reply waits for the executor to end it. */
   cancel(options?: { readonly waitMs?: number | undefined }): Promise<CancelReply>;
 }
@@ -63,6 +69,7 @@ export class Handle implements JobHandle {
     readonly job: JobInfo | undefined,
     readonly conflict: boolean,
     readonly cancel: JobHandle['cancel'],
+    readonly output: JobHandle['output'],
   ) {
     Object.defineProperty(this, WATCHED, { value: watched, configurable: true });
     this.jobId = watched.jobId;

@@ -27,7 +27,7 @@ export class OutcomeSpool {
   #memoryBytes = 0;
   #file: { readonly fd: number; bytes: number; texts: number } | undefined;
 
-  constructor(private readonly client: Pick<BrokerClient, 'cancel'>) {}
+  constructor(private readonly client: Pick<BrokerClient, 'cancel' | 'attach'>) {}
 
   /** Returns a handle whose outcome is in the spool. Drop the original handle, which keeps its outcome in memory. */
   hold(handle: JobHandle): JobHandle {
@@ -42,6 +42,7 @@ export class OutcomeSpool {
       conflict,
       outcome,
       progress: () => reports,
+      output: (options) => this.client.attach(jobId).output(options),
       cancel: (options) => this.client.cancel(jobId, options),
     };
   }

@@ -1,6 +1,8 @@
 """Runs jobs for reelhost, and makes them. See `Executor` and `Client`."""
 
 from .client import AsyncClient, AsyncClientJob, Client, ClientJob, Outcome
+from .client_jobs import JobPage, ListedJob
+from .client_output import OutputBytes, OutputGap, OutputPart, OutputRun
 from .command import Completed
 from .dependency import Dependency
 from .errors import BrokerError, JobCancelled, TaskError
@@ -20,7 +22,13 @@ __all__ = [
     "Executor",
     "Job",
     "JobCancelled",
+    "JobPage",
+    "ListedJob",
     "Outcome",
+    "OutputBytes",
+    "OutputGap",
+    "OutputPart",
+    "OutputRun",
     "RawJson",
     "TaskError",
     "Workspace",

@@ -10,6 +10,7 @@ from concurrent import futures
 from concurrent.futures import Future
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
+from .client_output import OutputPart, read_output, read_output_async
 from .client_requests import REPLY_WITHIN, Requests, job_id_of
 from .client_views import JobInfo, Outcome, ScheduleInfo, SessionInfo, outcome_of
 from .errors import BrokerError
@@ -61,6 +62,10 @@ class ClientJob:
             while (progress := news.get()) is not None:
                 yield progress
 
+    def output(self) -> Iterator[OutputPart]:
+        """What the job prints, from its first run on, until it has ended and stopped. It never waits for a reader."""
+        return read_output(lambda cursor: self._client._requests.here().output_page(self.id, cursor))
+
     def cancel(self, wait: float = 0) -> bool:
         """Cancels the job. True when its executor has reported the end within `wait` seconds (at most 20)."""
         return self._client.cancel(self.id, wait)
@@ -92,6 +97,10 @@ class AsyncClientJob:
         with self._followed.listening(in_loop(asyncio.get_running_loop(), news.put_nowait)):
             while (progress := await news.get()) is not None:
                 yield progress
+
+    def output(self) -> AsyncIterator[OutputPart]:
+        """What the job prints, from its first run on, until it has ended and stopped. It never waits for a reader."""
+        return read_output_async(lambda cursor: self._client._requests.here().output_page(self.id, cursor))
 
     async def cancel(self, wait: float = 0) -> bool:
         """Cancels the job. True when its executor has reported the end within `wait` seconds (at most 20)."""
@@ -135,6 +144,7 @@ class Client:
 
     enqueue = _blocking(Requests[ClientJob].enqueue)
     job = _blocking(Requests[ClientJob].job)
+    jobs = _blocking(Requests[ClientJob].jobs)
     status = _blocking(Requests[ClientJob].status)
     cancel = _blocking(Requests[ClientJob].cancel)
     retry = _blocking(Requests[ClientJob].retry)
@@ -164,6 +174,7 @@ class AsyncClient:
 
     enqueue = _awaitable(Requests[AsyncClientJob].enqueue)
     job = _awaitable(Requests[AsyncClientJob].job)
+    jobs = _awaitable(Requests[AsyncClientJob].jobs)
     status = _awaitable(Requests[AsyncClientJob].status)
     cancel = _awaitable(Requests[AsyncClientJob].cancel)
     retry = _awaitable(Requests[AsyncClientJob].retry)

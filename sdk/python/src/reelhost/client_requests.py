@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Future
 from typing import Any, Generic, Literal, TypeVar
 
+from .client_jobs import JobPage, StateFilter, job_page
 from .client_views import JobInfo, ScheduleInfo, SessionInfo, job_info, outcome_of, schedule_info
 from .connection import Connection, chance, check_names
 from .errors import BrokerError
@@ -18,6 +19,7 @@ from .host_settings import enclosing_job
 from .own_process import ProcessLock
 from .protocol import ClientCore, Message, Progress, RawJson, Reply, Settled, Unfollowed, json_text
 from .protocol.limits import DEFAULT_CLOSE_GRACE, MAX_JOB_TIMEOUT_MS_EXTENSION
+from .protocol.wire import is_job_id
 
 R = TypeVar("R")
 H = TypeVar("H")
@@ -154,15 +156,48 @@ class Requests(Generic[H]):
         return made
 
     def job(self, id: str) -> Future[H]:
-        """Follows a job that was made before. `id` is the `id` of its handle."""
+        """Follows a job that was made before. `id` is the `id` of its handle, or else the one that `enqueue` got."""
         done: Future[H] = Future()
-        done.set_result(self._handle(self._follow(id)))
+        if id in self._jobs or not is_job_id(id):
+            done.set_result(self._handle(self._follow(id if is_job_id(id) else job_id_of(id))))
+            return done
+        # A name may look like a job id, as that of `uuid4().hex` does. Only the broker knows which it is.
+        by_id, by_name = self._follow(id), self._follow(job_id_of(id))
+
+        def choose(status: Future[None]) -> None:
+            error = status.exception()
+            is_name = isinstance(error, BrokerError) and error.code == "not_found"
+            if done.set_running_or_notify_cancel():
+                done.set_result(self._handle(by_name if is_name else by_id))
+
+        self._ask("status", {"job_id": id}, lambda reply: None).add_done_callback(choose)
         return done
 
     def _follow(self, id: str) -> Followed:
         followed = self._jobs.setdefault(id, Followed(id))
         self.connection.call(lambda core, now: core.follow(id, now))
         return followed
+
+    def jobs(
+        self,
+        *,
+        state: StateFilter | None = None,
+        task: str | None = None,
+        queue: str | None = None,
+        limit: int | None = None,
+        cursor: str | None = None,
+    ) -> Future[JobPage]:
+        """A page of jobs, newest first. Those of one final state come in the order of their ends.
+
+        `state="failed"` selects the jobs that have a `failure`. `limit` is 1 to 500, by default 100. `cursor` is
+        `next_cursor` of the page before.
+        """
+        tasks = None if task is None else [task]
+        fields = {"what": "jobs", "state": state, "tasks": tasks, "queue": queue, "limit": limit, "cursor": cursor}
+        return self._ask("inspect", fields, lambda reply: job_page(reply, queue), extended=True)
+
+    def output_page(self, job_id: str, cursor: str) -> Future[Message]:
+        return self._ask("read_output", {"job_id": job_id, "cursor": cursor}, lambda reply: reply, extended=True)
 
     def status(self, job_id: str) -> Future[JobInfo]:
         """A job as it is now."""

@@ -1,0 +1,61 @@
+"""A client finds its jobs, and reads their output."""
+
+import asyncio
+import unittest
+import uuid
+
+from real_broker import BrokerCase, code_of
+
+import reelhost
+
+
+class Reads(BrokerCase):
+    def test_job_finds_a_job_by_its_name_or_by_its_id(self) -> None:
+        maker = self.client()
+        for name in ("order-7", "ключ", uuid.uuid4().hex):
+            made = maker.enqueue("unserved", timeout=60, id=name)
+            self.assertEqual([self.client().job(word).id for word in (name, made.id)], [made.id, made.id])
+            self.assertEqual(maker.job(name).id, made.id)
+            self.client().job(name).cancel()
+            self.assertEqual(self.client().job(name).outcome(60).state, "cancelled")
+        for unknown in ("order-8", uuid.uuid4().hex):
+            self.assertEqual(code_of(maker.job(unknown).outcome), "not_found")
+
+    def test_the_id_of_a_job_finds_it_although_another_job_has_that_name(self) -> None:
+        maker = self.client()
+        first = maker.enqueue("unserved", timeout=60)
+        maker.enqueue("unserved", timeout=60, id=first.id)
+        self.assertEqual([client.job(first.id).id for client in (maker, self.client())], [first.id, first.id])
+
+    def test_jobs_lists_by_state_task_and_queue_in_pages(self) -> None:
+        client = self.client()
+        ids = [client.enqueue(task, timeout=60, queue=queue).id for task, queue in ("ax", "ax", "ax", "ay", "bx")]
+        client.cancel(ids[1])
+        first = client.jobs(task="a", queue="x", limit=2)
+        jobs, cursor = client.jobs(task="a", queue="x", limit=2, cursor=first.next_cursor)
+        self.assertEqual(([job["id"] for job in first.jobs + jobs], cursor), (ids[2::-1], None))
+        self.assertEqual([job["id"] for job in client.jobs(state="cancelled", queue="x").jobs], [ids[1]])
+        self.assertEqual(code_of(lambda: client.jobs(state="done")), "invalid_inspect")
+
+        async def main() -> list[str]:
+            async with reelhost.AsyncClient(self.socket) as other:
+                return [job["id"] for job in (await other.jobs(task="b")).jobs]
+
+        self.assertEqual(asyncio.run(main()), [ids[4]])
+
+    def test_output_has_what_a_handler_has_logged_up_to_its_end(self) -> None:
+        executor = reelhost.Executor(self.socket)
+
+        @executor.task("talk")
+        def talk(args, job):
+            job.log.warning("héllo")
+
+        with executor:
+            parts = list(self.client().enqueue("talk", timeout=60).output())
+        self.assertEqual(parts[0], reelhost.OutputRun(1, 1))
+        self.assertEqual(b"".join(part.data for part in parts[1:]).decode(), "warning: héllo\n")
+        self.assertEqual(code_of(lambda: list(self.client().job("unknown").output())), "not_found")
+
+
+if __name__ == "__main__":
+    unittest.main()
