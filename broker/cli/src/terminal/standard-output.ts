@@ -9,6 +9,13 @@ import type { Writable } from 'node:stream';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { ExitCode } from '../exit-codes.js';
 
+let fileWriter = writeToFile;
+
+/** If standard output is a file, lets `filter` decide what reaches it. The filter calls {@link writeToFile}. */
+export function filterFileOutput(filter: (bytes: Buffer) => void): void {
+  fileWriter = filter;
+}
+
 /** Installs the check. Call this before anything is printed. */
 export function guardStandardOutput(): void {
   const stream: Writable = process.stdout;
@@ -50,9 +57,13 @@ function exitAfter(error: NodeJS.ErrnoException): never {
  * Writes all bytes to standard output. Node's own stream drops the rest after a short write to a file, whereas
  * `writeFileSync` retries and so gets the disk's error.
  */
+export function writeToFile(bytes: Buffer): void {
+  writeFileSync(process.stdout.fd, bytes);
+}
+
 function writeAll(bytes: Buffer, _encoding: BufferEncoding, done: (error?: Error) => void): void {
   try {
-    writeFileSync(process.stdout.fd, bytes);
+    fileWriter(bytes);
   } catch (error) {
     return done(error as Error);
   }

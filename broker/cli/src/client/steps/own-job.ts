@@ -9,6 +9,7 @@ import { printNotice } from '../../terminal/terminal.js';
 import { interruptSignal } from '../caller/interrupt-signal.js';
 import { enqueueJob, isRefusal } from '../jobs/unconfirmed-job.js';
 import { awaitJobs } from '../progress/job-wait.js';
+import { prepareRedirects } from './step-redirects.js';
 import { type Step, stepFailure, stoppedStepCode, warnIfStale } from './step-request.js';
 import { StepSignals } from './step-signals.js';
 
@@ -33,14 +34,16 @@ export interface OwnWait {
 
 /**
  * @param discardOrder removes the order of `request.id`. It is called if the broker makes no job with that id.
- * @throws BrokerError
+ * @throws BrokerError, CommandError
  */
 export async function enqueueOwnJob(
   client: BrokerClient,
   request: EnqueueRequest & { readonly id: string },
   discardOrder?: () => void,
 ): Promise<OwnJob> {
-  const signals = request.parent === undefined ? undefined : new StepSignals(client);
+  const { parent, step = '' } = request;
+  const followRedirects = parent === undefined ? undefined : await prepareRedirects(client, parent, step);
+  const signals = parent === undefined ? undefined : new StepSignals(client);
   try {
     signals?.cover(request.id);
     const handle = await enqueueJob(client, request);
@@ -50,6 +53,7 @@ export async function enqueueOwnJob(
       discardOrder?.();
       await warnIfStale(client, handle.jobId);
     }
+    await followRedirects?.(handle, isRecorded);
     return { handle, isRecorded, signals };
   } catch (error) {
     if (isRefusal(error)) discardOrder?.();
