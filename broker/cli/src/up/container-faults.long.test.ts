@@ -55,9 +55,9 @@ describe.runIf(hasDocker).concurrent("a job's container", () => {
     const id = await owner.ok('submit', '--', ...owner.command('job', ENDLESS));
     await owner.sees('started');
     const next = await owner.submitNext();
+    // This command waits for longer than LONG_SAVE_MS.
     expect(await owner.ok('cancel', id)).toContain('still stopping');
     await up.says('waiting for its container');
-    await sleep(LONG_SAVE_MS);
     owner.write('job.go');
     expect(await owner.ended(next)).toMatchObject(FIRST_TRY);
     expect(owner.events('TERM', 'finished')).toEqual(['TERM', 'finished']);
@@ -114,7 +114,7 @@ describe.runIf(hasDocker).concurrent("a job's container", () => {
     const up = await owner.up('');
     const id = await owner.ok('submit', '--', ...monitoredCommand(owner));
     await owner.sees('started');
-    await owner.ok('cancel', id);
+    await owner.ask((broker) => broker.cancel(id));
     await up.says('waiting for its container');
     owner.write('job.go');
     await owner.sees('survived');
@@ -146,7 +146,7 @@ describe.runIf(hasDocker).concurrent("a job's container", () => {
       return pid;
     });
     if (job === 'is cancelled') {
-      await owner.ok('cancel', id);
+      await owner.ask((broker) => broker.cancel(id));
       await up.says('waiting for its container');
       expect(readProcess(monitor)).not.toBeNull();
     }
@@ -289,7 +289,8 @@ describe.runIf(hasDocker).concurrent("a job's container", () => {
     const up = await owner.up(GPU);
     const id = await owner.ok('submit', '--uses', 'gpu', '--', ...owner.command('job', ENDLESS));
     await owner.sees('started');
-    await owner.ok('cancel', id);
+    await owner.ask((broker) => broker.cancel(id));
+    await up.says('waiting for its container');
     await owner.ok('stop', '--wait');
     const { err } = await up.ended;
     expect(err).not.toContain('ended_by_force');
