@@ -25,6 +25,7 @@ import type { Assignment, CancelledWork } from '../bridge/src/upstreams/reelbolt
 import type { Reply, UpChanges, UpRequest } from '../broker/cli/src/client/host/requests.js';
 import type { UpStatus } from '../broker/cli/src/client/state-dir/status-file.js';
 import type { StoredWatchStatus } from '../broker/cli/src/client/state-dir/watch-status.js';
+import type { RedirectEntry } from '../broker/cli/src/client/steps/redirect-log.js';
 import type { PairingRecord } from '../broker/cli/src/join/pairing-record.js';
 import type { AnnouncedEnds } from '../broker/cli/src/up/notify/announced-ends.js';
 import type { CountedEnds } from '../broker/cli/src/up/notify/counted-ends.js';
@@ -107,6 +108,7 @@ export interface StoredTypes {
   'up/counted': CountedEnds;
   'cli/named-pause': NamedPauseFile;
   'cli/pairing': PairingRecord;
+  'cli/redirects': RedirectEntry;
 
   'chunks/finished': ChunkRecord;
   'chunks/note': ChunkNote;

@@ -14,6 +14,7 @@ import { setImmediate as nextRound } from 'node:timers/promises';
 import type { Logger } from '@reelhost/daemon/log/daemon-log';
 import { writePeakMemory } from '@reelhost/daemon/output/peak-memory';
 import { pathOf, piecesIn, REMOVED, removePiece } from '@reelhost/daemon/output/pieces';
+import { REDIRECTS } from '@reelhost/daemon/output/redirects';
 import { freeUnreplayable, isUnreplayable } from '@reelhost/daemon/output/unreplayable';
 import { OutputWriter } from '@reelhost/daemon/output/writer';
 import { isJobId } from '@reelhost/protocol';
@@ -123,6 +124,7 @@ export class OutputStore implements MaintenanceTask {
   /** Removes a job's output, and leaves a marker file by which a reader learns that what it has read is incomplete. */
   remove(jobId: string): void {
     try {
+      rmSync(join(this.directory, jobId + REDIRECTS), { recursive: true, force: true });
       if (existsSync(join(this.directory, jobId))) this.#evict(jobId);
     } catch (error) {
       this.#warn(error);
@@ -197,7 +199,7 @@ export class OutputStore implements MaintenanceTask {
     const now = Date.now();
     if (changedAt < this.#listedAt - COARSE_MS && now >= this.#listedAt) return;
     for (const name of await readdir(this.directory)) {
-      const id = name.replace(REMOVED, '');
+      const id = name.replace(REMOVED, '').replace(REDIRECTS, '');
       if (!this.#entries.has(id) && isJobId(id)) this.#changed.add(id);
     }
     this.#listedAt = now;
@@ -236,7 +238,8 @@ export class OutputStore implements MaintenanceTask {
   }
 
   #forget(id: string): void {
-    for (const name of [id, id + REMOVED]) rmSync(join(this.directory, name), { recursive: true, force: true });
+    for (const name of [id, id + REMOVED, id + REDIRECTS])
+      rmSync(join(this.directory, name), { recursive: true, force: true });
     this.#bytes -= this.#entries.get(id)?.bytes ?? 0;
     this.#entries.delete(id);
   }
