@@ -1,4 +1,5 @@
 /** Parses and validates a `[[task]]`, for the configuration and the command executor. */
+import { inlineScripts } from './inline-scripts.js';
 import { type AfterPlaceholder, demandsOf, type JobDemands, readJobPlaceholder } from './job-placeholders.js';
 
 /**
@@ -64,6 +65,7 @@ export function jobPlaceholdersOf(templates: readonly string[]): string[] {
 
 /** The parts of a task's definition that say what its jobs must bring. */
 export interface TaskTemplates {
+  readonly program: string;
   /** The command without its program. */
   readonly templates: readonly string[];
   readonly outputs?: readonly string[] | undefined;
@@ -78,10 +80,13 @@ export function argumentAttributes(task: TaskTemplates): {
   placeholders: string[];
   required: string[];
   inputs?: string[];
+  inScripts?: string[];
   demands?: JobDemands;
   hasStdin?: true;
 } {
   const placeholders = placeholdersOf(task.templates);
+  const command = [task.program, ...task.templates];
+  const inScripts = placeholdersOf(inlineScripts(command).map(({ at }) => command[at] ?? ''));
   const ofJob = jobPlaceholdersOf([...task.templates, ...(task.outputs ?? []), ...Object.values(task.variables)]);
   return {
     placeholders,
@@ -89,6 +94,7 @@ export function argumentAttributes(task: TaskTemplates): {
     // Accept the input arguments even if the command has no placeholder for them, because a program can find these
     // files by itself.
     ...(task.inputs.length > 0 && { inputs: ['file', ...task.inputs] }),
+    ...(inScripts.length > 0 && { inScripts }),
     ...((ofJob.length > 0 || task.stdin !== undefined) && { demands: demandsOf(ofJob, task.stdin) }),
     ...(task.stdin !== undefined && { hasStdin: true }),
   };

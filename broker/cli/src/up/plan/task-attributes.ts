@@ -9,6 +9,6 @@ export function plannedAttributes(task: string, config: UpConfig): Record<string
   if (block === undefined) return {};
   const { command, outputs, env, defaults = {}, inputs, stdin = '', gateway } = block;
   if (gateway !== undefined) return sentAttributes(gateway, inputs, defaults);
-  const templates = { templates: command.slice(1), outputs, variables: env };
+  const templates = { program: command[0] ?? '', templates: command.slice(1), outputs, variables: env };
   return argumentAttributes({ ...templates, defaults, inputs: inputs ?? [], stdin: readStdinPlaceholder(stdin) });
 }

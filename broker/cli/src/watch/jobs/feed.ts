@@ -3,17 +3,19 @@
 import { basename, dirname, join } from 'node:path';
 import { makeFolder } from '@reelhost/daemon/fs/durable-names';
 import { unmountedReason } from '@reelhost/daemon/platform/mount-points';
+import { WATCHED_NAMES } from '@reelhost/daemon/tasks/inline-scripts';
 import { firstFault } from '@reelhost/daemon/tasks/settings';
 import { bytesOf, fitStem } from '@reelhost/media/internal';
 import { fileErrorMessage } from '@reelhost/protocol/internal';
-import { type BrokerClient, type JobHandle, raw } from '@reelhost/sdk';
+import { type BrokerClient, type JobHandle, type RawJson, raw } from '@reelhost/sdk';
 import { inspect } from '../../client/connect/connection.js';
 import { openHost } from '../../client/host/local-host.js';
 import { type JobOptions, jobName, submitter, timeoutOf } from '../../client/jobs/job-options.js';
+import { nextAttributes } from '../../client/state-dir/status-file.js';
 import { fillIn, findPreset, presetOrder } from '../../config/presets.js';
 import { asKey, taskArgsOf, watchFaults } from '../../config/watch-settings.js';
 import { ffmpegWords } from '../../core/ffmpeg-words.js';
-import { fieldsOf } from '../../core/json-fields.js';
+import { fieldsOf, listOf } from '../../core/json-fields.js';
 import { ExitCode, usage } from '../../exit-codes.js';
 import { distributionOf } from '../../run/distribution.js';
 import { submit } from '../../run/submit.js';
@@ -158,9 +160,37 @@ function taskFeed(task: string, options: WatchOptions): Feed {
         JSON.stringify(values[key]).slice(1, -1),
       );
       const terms = { ...termsOf(client, options, file.name), ...submitter(out || undefined) };
-      return client.enqueue({ ...terms, id, task, args: raw(text) });
+      return client.enqueue({ ...terms, id, task, args: raw(await withNames(client, task, args, text, values)) });
     },
   };
+}
+
+/**
+ * Adds the file's names to the JSON of a job's arguments if the task puts them into a shell's script. Its executor then
+ * checks them as it does `file` and `out`.
+ */
+async function withNames(
+  client: BrokerClient,
+  task: string,
+  template: RawJson,
+  filled: string,
+  values: Readonly<Record<'in' | 'out' | 'name', string>>,
+): Promise<string> {
+  const keys = Object.entries(fieldsOf(template.value())).flatMap(([key, value]) =>
+    key !== 'file' && key !== 'out' && JSON.stringify(value).match(PLACEHOLDER) ? key : [],
+  );
+  if (keys.length === 0) return filled;
+  // The lookup waits for a task that is just starting.
+  const { up } = await lookUpTask(client, task, false);
+  const { data } = await inspect(client, 'runtimes');
+  const declared = [nextAttributes(task, up), ...data.map(({ tasks }) => tasks[task]?.attributes)];
+  const inScripts = declared.flatMap((attributes) => listOf(attributes?.['inScripts']));
+  if (!keys.some((key) => inScripts.includes(key))) return filled;
+  // `{in}` comes before `{name}`, because it contains that.
+  const names = (['in', 'out', 'name'] as const).flatMap((key) =>
+    template.text.includes(`{${key}}`) ? values[key] : [],
+  );
+  return `${filled.trimEnd().slice(0, -1)},${JSON.stringify(WATCHED_NAMES)}:${JSON.stringify(names)}}`;
 }
 
 /**

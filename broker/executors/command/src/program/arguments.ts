@@ -66,13 +66,27 @@ export function fillArguments(
   });
 }
 
+/** A piece of a filled argument. */
+export interface FilledPart {
+  readonly text: string;
+  /** The placeholder that `text` has replaced. */
+  readonly placeholder?: Placeholder;
+}
+
+/** Returns the pieces of each argument of {@link fillArguments}. @throws TaskError `invalid_args` */
+export function filledParts(templates: readonly string[], values: Values, directory: string): FilledPart[][] {
+  return forEachPath(templates, values, (template, values) =>
+    parseArgument(template).map((part) =>
+      typeof part === 'string' ? { text: part } : { text: textOf(part, values, directory), placeholder: part },
+    ),
+  );
+}
+
 /** Fills the placeholders of paths, and resolves relative results against `cwd`. @throws TaskError `invalid_args` */
 export function fillPaths(templates: readonly string[], values: Values, directory: string, cwd: string): string[] {
-  return forEachPath(templates, values, (template, values) => {
-    const parts = parseArgument(template).map((part) =>
-      typeof part === 'string' ? part : textOf(part, values, directory),
-    );
-    return isAbsolute(parts.join('')) ? parts.join('') : `${cwd}/${parts.join('')}`;
+  return filledParts(templates, values, directory).map((parts) => {
+    const path = parts.map(({ text }) => text).join('');
+    return isAbsolute(path) ? path : `${cwd}/${path}`;
   });
 }
 
@@ -89,14 +103,14 @@ function isAllowedNegative(negatives: Negatives, name: string, text: string): bo
 }
 
 /** A template with a {@link PathList} is filled once for each path, so `-I{headers}` becomes `-I/a -I/b`. */
-function forEachPath(
+function forEachPath<Filled>(
   templates: readonly string[],
   values: Values,
-  fill: (template: string, values: Values) => string,
-): string[] {
+  fill: (template: string, values: Values) => Filled,
+): Filled[] {
   return templates.flatMap((template) => {
     const [name, other] = placeholdersOf([template]).filter((each) => values[each] instanceof PathList);
-    if (name === undefined) return fill(template, values);
+    if (name === undefined) return [fill(template, values)];
     if (other !== undefined)
       throw invalid({ name, isPath: false }, `and args.${other} share an argument, so only one can be an array`);
     return (values[name] as PathList).paths.map((path) => fill(template, { ...values, [name]: path }));

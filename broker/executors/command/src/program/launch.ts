@@ -18,6 +18,7 @@ import { fillArguments, fillPaths, type Negatives, PathList, parseValues, type V
 import { type JobOrder, orderedVariables, orderOf } from './job-order.js';
 import { dependencyInput, jobEnvironment, jobValues } from './job-values.js';
 import { startsPython } from './python-command.js';
+import { requireNamesAsText } from './script-names.js';
 import { type StdinSource, UNREADABLE } from './stdin.js';
 
 export interface CommandTemplate {
@@ -154,6 +155,7 @@ async function filledTemplate(task: CommandTemplate, job: TaskContext): Promise<
   const filled = Object.entries(paths).map(([name, path]) => [name, Array.isArray(path) ? new PathList(path) : path]);
   const values: Values = { ...given, ...Object.fromEntries(filled) };
   const argv = fillArguments(templates, values, directory, task.negatives);
+  requireNamesAsText(task, values, directory);
   const outputs = task.outputs && fillPaths(task.outputs, values, directory, cwd);
   const words = [...argv, ...[...placeholdersOf(templates), ...Object.keys(ofJob)].map((name) => String(values[name]))];
   return { program, argv, cwd, umask: umaskOf(job), words, outputs, files };

@@ -3,6 +3,7 @@
 import { basename } from 'node:path';
 import { watchChanges } from '@reelhost/daemon/fs/program-output';
 import { argumentAttributes } from '@reelhost/daemon/tasks/command-task';
+import { WATCHED_NAMES } from '@reelhost/daemon/tasks/inline-scripts';
 import {
   type JsonObject,
   type ProgressReport,
@@ -73,7 +74,7 @@ export function commandTask(task: CommandTask, host: TaskHost): TaskDefinition {
       if (job.sessionId !== undefined) {
         throw new TaskError('unsupported_op', 'a command task does not run in a session', { final: true });
       }
-      const unused = Object.keys(args).filter((name) => !placeholders.includes(name) && !inputs.includes(name));
+      const unused = Object.keys(args).filter((name) => ![...placeholders, ...inputs, WATCHED_NAMES].includes(name));
       if (unused.length > 0) job.log.info(`the command has no placeholder for: ${unused.join(', ')}`);
       return runJob(task, host, scripts, job).catch(async (error: unknown) => {
         // If a shutdown has killed a helper process that prepares the run, report an interruption instead of a failure.
