@@ -23,7 +23,6 @@ const SENTENCES: Readonly<Record<string, (event: LoggedEvent) => string | null>>
   'up.part_idle': ({ part }) => `${part} is idle and goes on standby; its next job starts it again`,
   'up.part_unchecked': ({ reason }) => String(reason),
   'up.file_faulty': ({ reason }) => String(reason),
-  'up.unsafe_script': ({ reason }) => String(reason),
   'up.insecure_dev': ({ reason }) => String(reason),
   'up.ends_early': ({ reason }) => String(reason),
   'up.stranded_work': ({ reason }) => String(reason),

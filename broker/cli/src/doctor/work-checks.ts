@@ -6,13 +6,10 @@ import { unlessInJob } from '../client/health/setup-warnings.js';
 import type { UpConfig } from '../config/config.js';
 import { hiddenGpuWarnings } from '../config/gpu-warnings.js';
 import { insecureDevWarnings } from '../config/insecure-dev.js';
-import { shellScriptWarnings } from '../config/shell-scripts.js';
 
 export function checkWork(config: UpConfig | undefined): CheckResult[] {
   if (config === undefined) return [];
-  const tasks = [...shellScriptWarnings(config.task), ...hiddenGpuWarnings(config.task)].map(({ message, fix }) =>
-    warn('task', message, fix),
-  );
+  const tasks = hiddenGpuWarnings(config.task).map(({ message, fix }) => warn('task', message, fix));
   const trust = insecureDevWarnings(config).map(({ message, fix }) => warn('insecure_dev', message, fix));
   return [...checkWatchedFolders(config), ...unlessInJob([...tasks, ...trust])];
 }

@@ -13,7 +13,6 @@ import { hostPaths } from '../config/paths.js';
 import { checkWork } from '../doctor/work-checks.js';
 
 const STT = fileURLToPath(new URL('../../tests/stt.py', import.meta.url));
-const RISKY_TASK = '[[task]]\nname = "risky"\ncommand = ["sh", "-c", "wc {file}"]\n';
 
 test.runIf(requires('python'))('each mistake gets its warning, and the host stays healthy', async ({ owner }) => {
   const { stateDir } = owner.places;
@@ -34,13 +33,13 @@ test.runIf(requires('python'))('each mistake gets its warning, and the host stay
   expect(await ignoredOnDemand()).toEqual([]);
 
   appendFileSync(script, '# edited\n');
-  const watch = `[[watch]]\nfolder = "${owner.dir}/bin"\nout = "${owner.dir}/done"\npreset = "web-1080p"\n`;
-  appendFileSync(file, RISKY_TASK + watch);
+  const watch = `[[watch]]\nfolder = "${owner.dir}/absent"\nout = "${owner.dir}/done"\npreset = "web-1080p"\n`;
+  appendFileSync(file, watch);
   expect(await owner.run('submit', 'stt', 'name=b')).toMatchObject({
     code: 0,
     err: expect.stringMatching(/^warning: .*: reelhost reload\nwarning: .*: reelhost restart stt\n$/),
   });
-  expect(await checks()).toMatchObject([{ state: 'warn', message: expect.stringContaining('task risky has {file}') }]);
+  expect(await checks()).toMatchObject([{ state: 'warn', message: expect.stringContaining('absent does not exist') }]);
   expect(await ignoredOnDemand()).toMatchObject([{ code: 'config_ignored' }]);
   expect(await ignoredTableWarnings(up, stateDir)).toEqual([]);
 });

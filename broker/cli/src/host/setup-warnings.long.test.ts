@@ -95,23 +95,4 @@ describe.concurrent('a warning names', () => {
     await owner.ok('restart', 'broker', '--wait');
     await eventually(async () => expect(await owner.status()).toMatchObject({ state: 'healthy', warnings: [] }));
   });
-
-  test("a file in a shell's script", async ({ owner }) => {
-    const safe = task('safe', 'sh', '-c', 'wc "$1"', 'sh', '{file}');
-    owner.configure(task('risky', 'sh', '-c', 'wc {file}') + safe + WATCH);
-    const message = "task risky has {file} inside the script of sh -c, so the shell reads a file's name as code";
-    const fix =
-      'pass each name as an argument: write "$1" for {file} in the script, and append "sh", "{file}" to the command';
-    const checked = await owner.run('up', '--check');
-    expect(checked).toMatchObject({ code: 0, err: expect.stringContaining(`warning: ${message}; ${fix}\n`) });
-    expect(checked.err).not.toContain('task safe has');
-    const { checks } = JSON.parse((await owner.run('doctor', '--json')).out);
-    expect(checks.filter(({ code }) => code === 'task' || code.startsWith('watch'))).toMatchObject([
-      { state: 'warn', message, fix },
-    ]);
-
-    await owner.up();
-    expect((await owner.ok('logs')).match(/task \w+ has \{file\}/g)).toEqual(['task risky has {file}']);
-    expect(await warningCodes(owner)).not.toContain('config_ignored');
-  });
 });

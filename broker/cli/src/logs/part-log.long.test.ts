@@ -13,11 +13,10 @@ const TALK = `until test -e "$HOME/talk"; do sleep 0.1; done; seq 300
 echo '{"level":30,"event":"talked","parts":["executor broken"]}'; exec sleep 600`;
 /** Only its first run prints, so that later lines hide the traceback. */
 const CRASH = 'mkdir "$HOME/crashed" 2>/dev/null && echo Traceback >&2; exit 78';
-const RISKY = '[[task]]\nname = "risky"\ncommand = ["sh", "-c", "wc {file}"]\n';
 /** Some versions of Node warn of a missing file as they start. Like a stack trace, that warning names no task. */
 const MISSING_CERTS = 'NODE_EXTRA_CA_CERTS=missing.pem';
 const NODE_WARNS = spawnSync('env', [MISSING_CERTS, process.execPath, '-e', '0']).stderr.includes('missing.pem');
-const KEPT = `${executor('talk', TALK)}count = 2\n${task('note')}${RISKY}[[watch]]\nfolder = "~/inbox"\ntask = "note"\n`;
+const KEPT = `${executor('talk', TALK)}count = 2\n${task('note')}[[watch]]\nfolder = "~/inbox"\ntask = "note"\n`;
 
 let user: User;
 let up: ReturnType<User['start']>;
@@ -61,11 +60,6 @@ describe('logs NAME', { timeout: 180_000 }, () => {
       out: '',
       err: expect.stringMatching(/has no "talc", only .*; did you mean talk\?/),
     });
-  });
-
-  it("prints the warning about a task's script only for that task", async () => {
-    expect(await user.ok('logs', 'risky')).toContain('task risky has {file} inside the script');
-    expect(await user.ok('logs', 'note')).not.toContain('risky');
   });
 
   it.runIf(NODE_WARNS)("prints the shared task process's lines for each task that it served", async () => {

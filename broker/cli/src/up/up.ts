@@ -20,7 +20,6 @@ import { defaultConfig, readLocalConfig } from '../config/local-config.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { watchParentPipe } from '../config/parent-pipe.js';
 import { defaultStateDir, hostPaths, resumesWithoutConfig } from '../config/paths.js';
-import { shellScriptWarnings } from '../config/shell-scripts.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { print, printNotice } from '../terminal/terminal.js';
 import { upOutput } from './components/log.js';
@@ -86,12 +85,7 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     const [notifier] = config.notify?.command ?? [];
     const problem = notifier === undefined ? null : programProblem(notifier, process.env['PATH']);
     if (problem !== null) printNotice(`warning: [notify] command: ${problem}`);
-    printSetupWarnings([
-      ...shellScriptWarnings(config.task),
-      ...hiddenGpuWarnings(config.task),
-      ...withheld,
-      ...insecureDevWarnings(config),
-    ]);
+    printSetupWarnings([...hiddenGpuWarnings(config.task), ...withheld, ...insecureDevWarnings(config)]);
     print(`${config.file} is valid; it starts: ${plan.parts.map(({ name }) => name).join(', ')}`);
     return ExitCode.done;
   }

@@ -7,7 +7,6 @@ import { serveRequests } from '../../client/host/requests.js';
 import { removeUpStatus } from '../../client/state-dir/status-file.js';
 import type { UpConfig } from '../../config/config.js';
 import { insecureDevWarnings } from '../../config/insecure-dev.js';
-import { shellScriptWarnings } from '../../config/shell-scripts.js';
 import { DEFAULT_RESTART_POLICY, type RestartPolicy } from '../../core/supervisor/supervision.js';
 import { ExitCode } from '../../exit-codes.js';
 import { version } from '../../version.js';
@@ -73,9 +72,6 @@ export async function runHost(
     // Publish the status before replying, because a command reads it as soon as it has the reply.
     serveRequests(stateDir, log, (request) => answerRequest(request, requested).finally(() => status.publish()));
     log('info', 'up.starts', { version, config: file, stateDir, socket: loginSocket ?? socket });
-    for (const task of first.config.task)
-      for (const { message, fix } of shellScriptWarnings([task]))
-        log('warn', 'up.unsafe_script', { part: `task ${task.name}`, reason: `${message}; ${fix}` });
     for (const { message, fix } of insecureDevWarnings(first.config))
       log('warn', 'up.insecure_dev', { reason: `${message}; ${fix}` });
     logFaultyFiles(first.config, log);

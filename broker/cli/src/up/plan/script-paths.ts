@@ -5,8 +5,8 @@
  */
 import { basename, delimiter, resolve } from 'node:path';
 import { isContainerClient } from '@reelhost/daemon/process/container-run';
+import { SHELL } from '@reelhost/daemon/tasks/inline-scripts';
 import type { PartPlan } from '../../config/part.js';
-import { SHELL } from '../../config/shell-scripts.js';
 
 const INTERPRETER =
   /^(?:(?:python|pypy|ruby|perl|php|lua)[\d.]*|node|nodejs|tsx|ts-node|deno|bun|uv|go|java|elixir|julia|Rscript)$/;
