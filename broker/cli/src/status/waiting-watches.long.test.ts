@@ -450,7 +450,7 @@ describe.runIf(requires('faulty-disk'))('on a share', () => {
       await eventually(async () => expect(await owner.ok('jobs')).toContain('done'));
       await untilWatch(owner, { left: 0 });
       owner.write('out/a', 'corrected');
-      await disk.fail({ call: 'mkdir', lasting: true });
+      await disk.fail({ call: 'read', lasting: true });
       owner.write('in/a', 'good again');
       await untilWatch(owner, { left: 1, reason: expect.stringContaining('cannot be kept as a backup') });
       expect([await codes(owner), owner.runs()]).toEqual([['watch_held'], ['a']]);
