@@ -6,7 +6,7 @@ import functools
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from .client import REPLY_WITHIN, Client, Outcome, outcome_of
+from .client import REPLY_WITHIN, Client, ClientJob, Outcome, outcome_of
 from .errors import TaskError
 from .own_process import ProcessLock
 from .protocol import Settled
@@ -56,6 +56,7 @@ def read_dependency(entry: Mapping[str, Any], socket: str | None) -> Dependency:
         if "result_json" in entry or "error" in entry:
             return outcome_of(Settled(id, state, entry.get("result_json", "null"), entry.get("error")))
         with _FETCHING.lock, Client(socket) as client:
-            return client.job(id).outcome(REPLY_WITHIN)
+            # Unlike `client.job`, this does not ask the broker whether the id is a name.
+            return ClientJob(client, client._requests._follow(id)).outcome(REPLY_WITHIN)
 
     return Dependency(id, state, outcome, failed=entry.get("failed") is True, skipped=entry.get("skipped") is True)
