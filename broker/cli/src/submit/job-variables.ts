@@ -6,8 +6,8 @@
  * gets the host's values, and a warning names the variables that differ from the submitter's.
  */
 import { isUtf8 } from 'node:buffer';
-import { readFileSync } from 'node:fs';
-import { isUpAlive, type UpPartStatus, type UpStatus } from '../client/state-dir/status-file.js';
+import { environOf, hostValues, split } from '../client/health/host-environment.js';
+import { isUpAlive, type UpPartStatus } from '../client/state-dir/status-file.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { usage } from '../exit-codes.js';
 import { printNotice } from '../terminal/terminal.js';
@@ -103,28 +103,4 @@ function passedNames({ variables = [] }: UpPartStatus): string[] {
 
 function ownValue(name: string): string | null {
   return Object.hasOwn(process.env, name) ? (process.env[name] ?? null) : null;
-}
-
-/**
- * Reads the host's environment from /proc, so that no file has to hold a secret or its digest. Returns undefined if
- * that cannot be read.
- */
-function hostValues({ pid }: UpStatus): ReadonlyMap<string, string> | undefined {
-  const entries = environOf(pid);
-  return entries && new Map(entries.map(split));
-}
-
-function environOf(pid: number | 'self'): Buffer[] | undefined {
-  try {
-    return readFileSync(`/proc/${pid}/environ`, 'latin1')
-      .split('\0')
-      .map((entry) => Buffer.from(entry, 'latin1'));
-  } catch {
-    return undefined;
-  }
-}
-
-function split(entry: Buffer): [string, string] {
-  const [name = '', ...value] = entry.toString().split('=');
-  return [name, value.join('=')];
 }

@@ -25,6 +25,24 @@ function untilServing(owner: Owner, executors: number): Promise<void> {
   return eventually(async () => expect((await owner.status()).broker.executors).toHaveLength(executors));
 }
 
+test('a waiting submit says that an executor keeps failing, and whether the host has another PATH', async ({
+  owner,
+}) => {
+  const failing = 'executor upper keeps failing: it ended with exit code 1 after printing: no SDK';
+  const otherPath =
+    'the host has another PATH than this shell; to use yours, stop the host first: reelhost stop --wait';
+  owner.configure(`[[executor]]\nname = "upper"\ncommand = ["sh", "-c", "echo no SDK >&2; exit 1"]
+[restart]\nmax_pause_ms = 1000\nmax_deaths = 1000`);
+  const submit = 'reelhost submit upper {} --wait';
+  const same = owner.spawn('sh', '-c', `exec ${submit}`);
+  await same.says(failing);
+  const other = owner.spawn('sh', '-c', `PATH=$PWD/.venv/bin:$PATH exec ${submit}`);
+  await other.says(otherPath);
+  await other.says(failing);
+  same.child.kill('SIGINT');
+  expect((await same.ended).err).not.toContain('PATH');
+});
+
 describe.runIf(requires('python'))('a model under up', () => {
   test('that fails to load is reported as a problem until it connects, and a waiting command learns why', async ({
     owner,

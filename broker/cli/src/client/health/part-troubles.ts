@@ -4,12 +4,14 @@ import { type PauseTarget, pausesExecutor } from '@reelhost/daemon/pauses/pause-
 import { shellWord } from '@reelhost/protocol/internal';
 import { changedFile } from '../../config/config-source.js';
 import { ofFile } from '../../config/drop-in-files.js';
+import { LOCAL_HOST } from '../../config/local-host-config.js';
 import { formatDuration } from '../../terminal/amounts.js';
 import { enclosingJob } from '../caller/enclosing-job.js';
 import { isUpAlive, readUpStatus, type UpPartStatus, type UpStatus } from '../state-dir/status-file.js';
 import type { BrokerStatus } from './broker-status.js';
 import { faultyFileWarning } from './faulty-files.js';
 import { isProbing, PROBING_TEXT } from './ffmpeg-probing.js';
+import { hasOtherPath } from './host-environment.js';
 import { possibleServers } from './part-tasks.js';
 import type { Trouble } from './trouble.js';
 import { withheldOfferWarnings } from './withheld-offers.js';
@@ -56,23 +58,34 @@ export function hasCrashTrouble(up: UpStatus, broker: BrokerStatus): boolean {
   return upTroubles({ ...up, parts }, broker).length > 0;
 }
 
-/** Describes the crashes of the executors that could serve a task, for a job that has no executor. */
-export function executorCrashes(stateDir: string, task: string): string[] {
+/**
+ * Describes the crashes of the executors that could serve a task, for a job that has no executor.
+ * @param firstExits when each executor had exited at the first call that found it crashed. A caller that polls passes
+ * the same map each time, and so learns that an executor keeps failing.
+ */
+export function executorCrashes(stateDir: string, task: string, firstExits = new Map<string, number>()): string[] {
   // Report nothing inside a job, because a job's output may go to a gateway, which should not see the host's errors.
   const up = enclosingJob() === undefined ? readUpStatus(stateDir) : null;
   if (up === null || !isUpAlive(up)) return [];
-  return possibleServers(up.parts, task)
-    .filter(({ crashed, phase }) => crashed === true || phase === 'failed')
-    .map((part) => `${crashText(part)} (see: reelhost logs)`);
+  const down = possibleServers(up.parts, task).filter(({ crashed, phase }) => crashed === true || phase === 'failed');
+  const lines = down.map((part) => {
+    const exitedAt = part.lastExit?.at ?? 0;
+    if (!firstExits.has(part.name)) firstExits.set(part.name, exitedAt);
+    const hasFailedAgain = part.phase !== 'failed' && firstExits.get(part.name) !== exitedAt;
+    return `${crashText(part, hasFailedAgain)} (see: reelhost logs)`;
+  });
+  if (down.every(({ builtIn }) => builtIn === true) || !hasOtherPath(up)) return lines;
+  const fix = up.config === LOCAL_HOST ? 'stop the host first: reelhost stop --wait' : 'start the host with it';
+  return [...lines, `the host has another PATH than this shell; to use yours, ${fix}`];
 }
 
 function isTriedAgain({ phase, startsAt }: UpPartStatus): boolean {
   return phase === 'failed' && typeof startsAt === 'number';
 }
 
-function crashText(part: UpPartStatus): string {
+function crashText(part: UpPartStatus, hasFailedAgain = false): string {
   const name = part.name + ofFile(part.definedIn);
-  if (isTriedAgain(part)) return `${name} keeps failing: ${causeOf(part)}`;
+  if (hasFailedAgain || isTriedAgain(part)) return `${name} keeps failing: ${causeOf(part)}`;
   const state = part.phase === 'failed' ? 'failed and will not be restarted' : 'has not connected since it failed';
   return `${name} ${state}: ${causeOf(part)}`;
 }

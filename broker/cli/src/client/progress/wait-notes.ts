@@ -31,9 +31,10 @@ export function showWaits(
   let pendingPolls = 0;
   let nextSearchAt = 0;
   let printedCrashes: readonly string[] = [];
+  const firstExits = new Map<string, number>();
   // Print crashes on their own lines, because the progress line would truncate an error.
   const printCrashes = (task: string): void => {
-    const crashes = executorCrashes(requireStateDir(client), task);
+    const crashes = executorCrashes(requireStateDir(client), task, firstExits);
     for (const crash of crashes.filter((each) => !printedCrashes.includes(each))) {
       line.clear();
       printNotice(crash);
