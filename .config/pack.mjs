@@ -25,13 +25,11 @@ try {
   const tarballs = Object.values(JSON.parse(report));
   const host = tarballs.find(({ name }) => name === HOST).filename;
   const lines = tarballs.map(({ filename, size }) => `${filename}  ${Math.ceil(size / 1024)} KiB`);
-  // SQLite needs an install script only before Node-API 10. The other scripts would compile modules that we never load.
-  const flags = Number(process.versions.napi) >= 10 ? '--global --ignore-scripts' : '--global';
-  lines.push(
-    '',
-    `Install the command with: npm install ${flags} --prefix ~/.local '${join(destination, host).replaceAll("'", "'\\''")}'`,
-  );
+  // The README's pattern serves unless it also matches an earlier tarball.
   const others = readdirSync(destination).filter((file) => /^reelhost-\d.*\.tgz$/.test(file) && file !== host);
+  const isAsInReadme = destination === resolve(process.env.INIT_CWD ?? '', 'release') && others.length === 0;
+  const file = isAsInReadme ? './release/reelhost-[0-9]*.tgz' : `'${join(destination, host).replaceAll("'", "'\\''")}'`;
+  lines.push('', `Install the command with: npm install --global --prefix ~/.local ${file}`);
   if (others.length > 0) lines.push(`The pattern reelhost-[0-9]*.tgz also matches ${others.join(', ')}.`);
   console.log(process.argv.includes('--json') ? report : lines.join('\n'));
 } finally {

@@ -53,7 +53,7 @@ describe('up --check', () => {
 
 describe('doctor', () => {
   it('names the next step where there is no configuration', () => {
-    expect(doctor().next).toMatch(/reelhost run .* reelhost join https:/);
+    expect(doctor().next).toBe('queue a command: reelhost submit --follow -- echo hello');
   });
 
   it('warns of a watched folder that is not there', () => {

@@ -191,7 +191,7 @@ function nextStep(
   if (ofService !== undefined && state === 'not_running') return `start it: ${ofService}`;
   if (config !== undefined) return state === 'not_running' ? 'start it: reelhost up' : null;
   if (isRunner) return 'start it: reelhost bencher up';
-  return 'encode a video: reelhost run --preset web-1080p in.mov, or work for a gateway: reelhost join https://…';
+  return 'queue a command: reelhost submit --follow -- echo hello';
 }
 
 /** Returns the variables and arguments that `up` gives a built-in executor, or undefined if it is not configured. */
