@@ -1,65 +1,50 @@
-/** The README's blocks for one host, run as printed. */
+/** The README's examples for one host, typed in their order. The test installs only what the README does. */
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { gunzipSync } from 'node:zlib';
-import { docBlock, repositoryRoot, requires } from '@reelhost/fixtures/harness';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { User } from '../../tests/user.js';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { DocReader, docBlocks, requires, Scope, until, writeNvidiaSmi } from '@reelhost/fixtures/harness';
+import { expect, onTestFinished, test } from 'vitest';
 
-vi.setConfig({ testTimeout: 180_000, hookTimeout: 60_000 });
-let user: User;
-beforeEach(() => {
-  user = new User();
-});
-afterEach(() => user.leave());
+/** Notes each start. The first one runs until it is killed, however slowly the reader types, and the others end at once. */
+const SLEEP = `#!/bin/sh
+echo "$1" >> ~/starts
+if mkdir ~/first 2>/dev/null; then exec /bin/sleep 600; fi
+`;
 
-const run = (program, ...args) => execFileSync(program, args, { cwd: user.dir, encoding: 'utf8' }).trim();
+// Without a sandbox, `watch` rightly warns.
+test.runIf(requires('program:tmux', 'python', 'system-ffmpeg', 'bubblewrap')).each([
+  ['with a stand-in for a GPU', true],
+  ['without a GPU', false],
+])(
+  'each example prints what the README shows, %s',
+  async (_, hasGpu) => {
+    const scope = new Scope();
+    onTestFinished(() => scope.close(), 300_000);
+    const reader = await DocReader.create(scope, {
+      // The size depends on the build of ffmpeg.
+      show: (printed) => printed.replace(/is done: \d+ kB/, 'is done: 38 kB'),
+    });
+    writeFileSync(reader.path('~/bin/sleep'), SLEEP, { mode: 0o700 });
+    writeFileSync(reader.path('~/starts'), '');
+    if (hasGpu) writeNvidiaSmi(reader.path('~/bin/nvidia-smi'));
+    const starts = () => readFileSync(reader.path('~/starts'), 'utf8').split('\n').filter(Boolean);
+    const withoutGpu = (text: string) =>
+      text
+        .replace(' --uses gpu', '')
+        .replace(/waiting for resource gpu.*/g, 'waiting for a free command slot ([commands] concurrency)');
 
-async function runBlock(name: string): Promise<string> {
-  const block = docBlock('README.md', name);
-  const { code, out, err } = await user.spawn('sh', '-euc', `umask 002\n${block}`).ended;
-  expect(code, err).toBe(0);
-  expect(err).not.toMatch(/warn|^! /im);
-  return out;
-}
+    for (const block of docBlocks('README.md')) {
+      if (block.text.includes('kill -9')) {
+        await until(() => existsSync(reader.path('~/first')), { timeoutMs: 60_000 });
+        expect(starts()).toEqual(['5']);
+      }
+      await reader.read({ ...block, text: hasGpu ? block.text : withoutGpu(block.text) });
+    }
 
-function expectPublished(): void {
-  const frames = '-v error -count_packets -show_entries stream=codec_name,nb_read_packets -of csv=p=0 test-pattern.mp4';
-  expect(run('ffprobe', ...frames.split(' '))).toMatch(/^h264,25/);
-  const read = (file: string) => readFileSync(join(user.dir, file));
-  expect(gunzipSync(read('test-pattern.mov.gz')).equals(read('test-pattern.mov'))).toBe(true);
-}
-
-// Without a sandbox, `run` rightly warns.
-const canEncode = requires('system-ffmpeg', 'program:gzip', 'bubblewrap');
-
-it.runIf(canEncode && requires('python'))(
-  "the README's example blocks each work twice, in order and without a warning",
-  async () => {
-    // Stands for `pip install`.
-    const python = run('python3', '-c', 'import sys; print(sys.executable)');
-    user.write(
-      'bin/python3',
-      `#!/bin/sh\nPYTHONPATH='${repositoryRoot()}/sdk/python/src' exec '${python}' -B "$@"\n`,
-      0o700,
-    );
-    const twice = async (name: string) => [await runBlock(name), await runBlock(name)];
-    for (const out of await twice('command')) expect(out).toMatch(/^hello$/m);
-    for (const out of await twice('executor')) expect(JSON.parse(out)).toEqual({ text: 'HELLO' });
-    await twice('script');
-    expectPublished();
+    // Only the interrupted job has started twice.
+    expect(starts().sort()).toEqual(['5', '5', '6', '7']);
+    const frames = '-v error -count_packets -show_entries stream=codec_name,nb_read_packets -of csv=p=0';
+    const video = reader.path('~/try/done/clip.mp4');
+    expect(execFileSync('ffprobe', [...frames.split(' '), video], { encoding: 'utf8' })).toMatch(/^h264,25/);
   },
+  600_000,
 );
-
-it.runIf(canEncode)('the script continues at its unfinished step', async () => {
-  // This gzip fails the first time. Later it fails if a second encode has replaced the file that it saw then.
-  const gzip = run('sh', '-c', 'command -v gzip');
-  user.write(
-    'bin/gzip',
-    `#!/bin/sh\n! ln test-pattern.mp4 first && test first -ef test-pattern.mp4 && exec '${gzip}' "$@"\n`,
-    0o700,
-  );
-  await runBlock('script');
-  expectPublished();
-});
