@@ -84,7 +84,7 @@ class TayEngine(unittest.TestCase):
 
     def test_a_missing_result_is_neither_null_nor_a_failure_of_the_job(self) -> None:
         with self.assertRaises(reelhost.BrokerError) as caught:
-            self.client("error.result_missing").job(JOB).outcome(WAIT)
+            self.client("error.result_missing").job("a").outcome(WAIT)
         self.assertEqual(caught.exception.code, "result_missing")
 
     def test_a_request_beyond_the_limits_is_not_sent_and_one_at_the_limit_is(self) -> None:
