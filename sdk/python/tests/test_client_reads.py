@@ -1,8 +1,10 @@
 """A client finds its jobs, and reads their output."""
 
 import asyncio
+import os
 import unittest
 import uuid
+from unittest import mock
 
 from real_broker import BrokerCase, code_of
 
@@ -20,6 +22,31 @@ class Reads(BrokerCase):
             self.assertEqual(self.client().job(name).outcome(60).state, "cancelled")
         for unknown in ("order-8", uuid.uuid4().hex):
             self.assertEqual(code_of(maker.job(unknown).outcome), "not_found")
+        self.assertEqual(maker.job(unknown).id, unknown)
+
+    def test_two_calls_at_once_find_a_name_that_looks_like_an_id(self) -> None:
+        name = uuid.uuid4().hex
+        made = self.client().enqueue("unserved", timeout=60, id=name)
+
+        async def main() -> list[str]:
+            async with reelhost.AsyncClient(self.socket) as client:
+                return [job.id for job in await asyncio.gather(client.job(name), client.job(name))]
+
+        self.assertEqual(asyncio.run(main()), [made.id, made.id])
+
+    def test_job_does_not_wait_for_a_broker_that_is_away(self) -> None:
+        name, unknown = uuid.uuid4().hex, uuid.uuid4().hex
+        made = self.client().enqueue("unserved", timeout=60, id=name)
+        made.cancel()
+        link = self.folder / "later"
+        # A request that waited for the first connection would outlast this test.
+        with mock.patch("reelhost.protocol.client.CONNECT_WITHIN", 3600), reelhost.Client(str(link)) as client:
+            with mock.patch("reelhost.client_requests.REPLY_WITHIN", 3600):
+                by_id, by_name, missing = map(client.job, (made.id, name, unknown))
+            os.link(self.socket, link)
+            self.assertEqual([job.outcome(60).state for job in (by_id, by_name)], ["cancelled"] * 2)
+            self.assertEqual(code_of(lambda: missing.outcome(60)), "not_found")
+            self.assertEqual([by_id.id, by_name.id, missing.id], [made.id, made.id, unknown])
 
     def test_the_id_of_a_job_finds_it_although_another_job_has_that_name(self) -> None:
         maker = self.client()

@@ -39,9 +39,12 @@ class ClientJob:
     """A job as its producer sees it."""
 
     def __init__(self, client: Client, followed: Followed) -> None:
-        self.id = followed.id
         self._client = client
         self._last_followed = followed
+
+    @property
+    def id(self) -> str:
+        return self._last_followed.id
 
     @property
     def _followed(self) -> Followed:
@@ -75,9 +78,12 @@ class AsyncClientJob:
     """A job as its producer sees it, for asyncio."""
 
     def __init__(self, client: AsyncClient, followed: Followed) -> None:
-        self.id = followed.id
         self._client = client
         self._last_followed = followed
+
+    @property
+    def id(self) -> str:
+        return self._last_followed.id
 
     @property
     def _followed(self) -> Followed:

@@ -14,7 +14,7 @@ from .client_jobs import JobPage, StateFilter, job_page
 from .client_views import JobInfo, ScheduleInfo, SessionInfo, job_info, outcome_of, schedule_info
 from .connection import Connection, chance, check_names
 from .errors import BrokerError
-from .followed import Followed
+from .followed import Followed, either, is_not_found
 from .host_settings import enclosing_job
 from .own_process import ProcessLock
 from .protocol import ClientCore, Message, Progress, RawJson, Reply, Settled, Unfollowed, json_text
@@ -158,19 +158,24 @@ class Requests(Generic[H]):
     def job(self, id: str) -> Future[H]:
         """Follows a job that was made before. `id` is the `id` of its handle, or else the one that `enqueue` got."""
         done: Future[H] = Future()
-        if id in self._jobs or not is_job_id(id):
-            done.set_result(self._handle(self._follow(id if is_job_id(id) else job_id_of(id))))
+        by_name = self._follow(job_id_of(id))
+        if not is_job_id(id):
+            done.set_result(self._handle(by_name))
             return done
         # A name may look like a job id, as that of `uuid4().hex` does. Only the broker knows which it is.
-        by_id, by_name = self._follow(id), self._follow(job_id_of(id))
+        by_id = self._follow(id)
 
         def choose(status: Future[None]) -> None:
-            error = status.exception()
-            is_name = isinstance(error, BrokerError) and error.code == "not_found"
+            if status.exception() is None:
+                chosen = by_id
+            elif is_not_found(status):
+                chosen = by_id if is_not_found(by_name.outcome) else by_name
+            else:
+                chosen = either(by_id, by_name)
             if done.set_running_or_notify_cancel():
-                done.set_result(self._handle(by_name if is_name else by_id))
+                done.set_result(self._handle(chosen))
 
-        self._ask("status", {"job_id": id}, lambda reply: None).add_done_callback(choose)
+        self._ask("status", {"job_id": id}, lambda reply: None, needs_link=True).add_done_callback(choose)
         return done
 
     def _follow(self, id: str) -> Followed:
@@ -304,6 +309,7 @@ class Requests(Generic[H]):
         repeatable: bool = True,
         more: float = 0,
         job_id: str | None = None,
+        needs_link: bool = False,
     ) -> Future[R]:
         """Sends a request. `more` is how long the broker may delay its reply."""
         answer: Future[R] = Future()
@@ -319,7 +325,15 @@ class Requests(Generic[H]):
         def ask(core: ClientCore, now: float) -> None:
             wait = REPLY_WITHIN + more
             number = core.ask(
-                type, texts, now, wait=wait, repeatable=repeatable, extended=extended, patient=more > 0, job_id=job_id
+                type,
+                texts,
+                now,
+                wait=wait,
+                repeatable=repeatable,
+                extended=extended,
+                patient=more > 0,
+                job_id=job_id,
+                needs_link=needs_link,
             )
             self._replies[number] = reply
 

@@ -10,6 +10,7 @@ from concurrent.futures import Future
 from typing import Any
 
 from .client_views import Outcome
+from .errors import BrokerError
 
 Listener = Callable[[Mapping[str, Any] | None], None]
 """Gets each progress report, and then None. It must not block, because the connection's thread calls it."""
@@ -29,15 +30,18 @@ class Followed:
         # The garbage collector may end an abandoned stream in a thread that holds this lock.
         self._lock = threading.RLock()
 
-    @contextlib.contextmanager
-    def listening(self, listener: Listener) -> Iterator[None]:
-        """Passes the latest report to `listener` at once, and the later ones until the block ends."""
+    def listen(self, listener: Listener) -> None:
         with self._lock:
             if self._latest is not None:
                 listener(self._latest)
             if self.outcome.done():
                 listener(None)
             self._listeners.append(listener)
+
+    @contextlib.contextmanager
+    def listening(self, listener: Listener) -> Iterator[None]:
+        """Passes the latest report to `listener` at once, and the later ones until the block ends."""
+        self.listen(listener)
         try:
             yield
         finally:
@@ -56,7 +60,7 @@ class Followed:
         self.outcome.set_result(outcome)
         self._tell(None)
 
-    def fail(self, error: Exception) -> None:
+    def fail(self, error: BaseException) -> None:
         """The outcome cannot be known."""
         self.outcome.set_exception(error)
         self._tell(None)
@@ -65,3 +69,31 @@ class Followed:
         with self._lock:
             for listener in list(self._listeners):
                 listener(news)
+
+
+def is_not_found(answer: Future[Any]) -> bool:
+    """Whether the broker has already said that it does not know the job."""
+    error = answer.exception() if answer.done() else None
+    return isinstance(error, BrokerError) and error.code == "not_found"
+
+
+def either(first: Followed, second: Followed) -> Followed:
+    """Stands for `first`, or for `second` once the broker turns out to know only that one."""
+    stand_in = Followed(first.id)
+
+    def stand_for(job: Followed) -> None:
+        stand_in.id = job.id
+        job.listen(lambda progress: None if progress is None else stand_in.report(progress))
+        job.outcome.add_done_callback(lambda _: end(job))
+
+    def end(job: Followed) -> None:
+        if (error := job.outcome.exception()) is None:
+            stand_in.settle(job.outcome.result())
+        elif job is first and is_not_found(job.outcome):
+            stand_for(second)
+        else:
+            stand_in.id = first.id
+            stand_in.fail(error)
+
+    stand_for(first)
+    return stand_in

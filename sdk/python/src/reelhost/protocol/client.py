@@ -145,19 +145,23 @@ class ClientCore(Link):
         extended: bool = False,
         patient: bool = False,
         job_id: str | None = None,
+        needs_link: bool = False,
     ) -> int:
         """Sends a request as soon as the broker is connected. The number is that of its `Reply`.
 
         `extended`: the request needs the extension. `patient`: the broker may delay its reply. `job_id`: the request
-        makes this job, which is followed from then on.
+        makes this job, which is followed from then on. `needs_link`: it fails at once while the broker is away.
         """
         self._last_number += 1
         deadline = now + (wait if self._was_up else min(wait, CONNECT_WITHIN))
-        request = Request(self._last_number, type, fields, repeatable, extended, patient, wait, deadline, job_id)
+        number = self._last_number
+        request = Request(number, type, fields, repeatable, extended, patient, wait, deadline, job_id, needs_link)
         self._requests[request.number] = self._unsent[request.number] = request
         heapq.heappush(self._deadlines, (deadline, request.number))
         if self.phase == "ended":
             self._finish(request, None, BrokerError("client_closed", "the client was closed"))
+        elif self.phase == "resting" and needs_link:
+            self._finish(request, None, BrokerError("not_running", "the broker is away"))
         elif self.phase == "up" and (error := request.too_large(self.terms, self._next_id())) is not None:
             self._finish(request, None, error)
         elif type == "cancel":
@@ -198,6 +202,8 @@ class ClientCore(Link):
             if not request.repeatable:
                 words = "the connection was lost before the reply, and the broker may have acted"
                 self._finish(request, None, BrokerError("unknown_outcome", words))
+        for request in [request for request in self._requests.values() if request.needs_link]:
+            self._finish(request, None, BrokerError("not_running", "the broker is away"))
         self._sent.clear()
         self._unsent = dict(self._requests)
         self._cancels = [request for request in self._unsent.values() if request.type == "cancel"]

@@ -27,6 +27,8 @@ class Request:
     deadline: float
     job_id: str | None
     """The job of an `enqueue`, until its outcome is known."""
+    needs_link: bool = False
+    """It fails at once while the broker is away."""
     was_sent: bool = False
 
     def __post_init__(self) -> None:
