@@ -121,9 +121,9 @@ const MIGRATIONS: readonly ((dialect: Dialect) => readonly string[])[] = [
     'CREATE INDEX cancelled_keys ON runner_jobs (job_key) WHERE key_cancelled_at IS NOT NULL',
     `CREATE INDEX timed_out_jobs ON runner_jobs (finished_at)
        WHERE state = 'Cancelled' AND (cancel_by = 'timeout' OR cancel_why = 'session_timeout')`,
+    // When the sender last made a request.
+    'ALTER TABLE senders ADD COLUMN seen_at BIGINT',
   ],
-  // When the sender last made a request.
-  () => ['ALTER TABLE senders ADD COLUMN seen_at BIGINT'],
 ];
 
 /** Runs the missing migrations. @throws {Error} if a newer gateway has migrated the database */
