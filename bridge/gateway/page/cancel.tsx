@@ -15,7 +15,8 @@ type Job = JobSummary & { readonly stepId: string; readonly alsoCancelled?: read
 /** `list` gets the keyboard's focus if the button has gone when the dialog closes. */
 type Request = { readonly job: Named; readonly list: HTMLElement | null };
 
-const NOTHING = 'Nothing was cancelled: the job had already ended, and no other job continues its work now.';
+const NOTHING =
+  'Nothing was cancelled: the job had already ended, and the gateway knows of no later attempt. If its sender has sent it again, cancel the new row.';
 const NOT_YET =
   'This attempt had already ended, and no other is waiting or running. If the sender tries the job again by itself, that attempt is cancelled.';
 
