@@ -53,7 +53,7 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
   }, [find, isLong]);
 
   const { counts, taskQueue: queue, machines, revoked, senders, work, failures, trouble } = seen;
-  const { quarantinedForTask = 0, queuedJobs = 0 } = seen;
+  const { onTrial = 0, quarantinedForTask = 0, queuedJobs = 0 } = seen;
   const at = now + skew;
   const isDown = lostAt !== undefined || Boolean(trouble);
   // The lists keep the rows of the previous search until the gateway answers.
@@ -62,7 +62,7 @@ function Page({ loggedOut }: { loggedOut: () => void }): JSX.Element {
     <IsDown.Provider value={isDown}>
       <header>
         <h1>Fleet</h1>
-        <p>{counts === undefined ? !isDown && 'Connecting …' : summary(counts, quarantinedForTask)}</p>
+        <p>{counts === undefined ? !isDown && 'Connecting …' : summary(counts, onTrial, quarantinedForTask)}</p>
         <input
           type="search"
           aria-label="Show only rows with these words"
@@ -99,14 +99,15 @@ function lost(since: number, now: number): string {
   return `No connection to the gateway since ${at.toLocaleTimeString()} (${age(at.toISOString(), now)}). Trying again.`;
 }
 
-function summary(counts: Seen['counts'], quarantinedForTask: number): string {
+function summary(counts: Seen['counts'], onTrial: number, quarantinedForTask: number): string {
   const { online, paused, draining, faulty, quarantined, away, waiting, held } = counts;
   const resting = paused + draining - faulty;
   const machines = [
-    `${count(online - quarantinedForTask, 'runner')} online`,
+    `${count(online - onTrial - quarantinedForTask, 'runner')} online`,
     resting > 0 && `${resting} paused`,
     faulty > 0 && `${faulty} with a fault`,
     quarantined > 0 && `${quarantined} quarantined`,
+    onTrial > 0 && `${onTrial} on trial`,
     quarantinedForTask > 0 && `${quarantinedForTask} quarantined for a task`,
     away > 0 && `${away} offline`,
   ];

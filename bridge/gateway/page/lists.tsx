@@ -1,7 +1,7 @@
 /** Renders the lists of running jobs, the queue, the runners and the recent failures. */
 import { Fragment, type JSX } from 'preact';
 import type { Failure, Machine, Part, Revoked, TaskQueueRow, Work } from '../src/core/fleet.ts';
-import { doing, quarantinedTasksOf, runnerStateOf } from '../src/core/row-words.ts';
+import { doing, isOnTrial, quarantinedTasksOf, runnerStateOf } from '../src/core/row-words.ts';
 import { Act } from './act.tsx';
 import { CancelJob } from './cancel.tsx';
 import { grouped } from './groups.ts';
@@ -154,8 +154,9 @@ function RevokedRow({ runner, now }: { runner: Revoked; now: number }): JSX.Elem
 
 function State({ machine, now }: { machine: Machine; now: number }): JSX.Element {
   const { state, since, causes, offersNothing } = machine;
-  const isPartial = state === 'online' && quarantinedTasksOf(machine).length > 0;
-  const quarantinedAt = machine.tasks.flatMap(({ quarantine }) => quarantine?.since ?? []).sort()[0] ?? null;
+  const isPartial = isOnTrial(machine) || (state === 'online' && quarantinedTasksOf(machine).length > 0);
+  const ofTasks = machine.tasks.flatMap(({ quarantine }) => quarantine?.since ?? []).sort();
+  const quarantinedAt = machine.quarantine?.until ?? ofTasks[0] ?? null;
   return (
     <>
       {(causes.length === 0 || state === 'away') && (

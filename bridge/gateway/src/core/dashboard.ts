@@ -12,7 +12,7 @@ import {
   type Work,
 } from './fleet.js';
 import { runnerIdOf } from './routing.js';
-import { doing, quarantinedTasksOf, runnerStateOf } from './row-words.js';
+import { doing, isOnTrial, quarantinedTasksOf, runnerStateOf } from './row-words.js';
 import { hasWords, type Searched, searchedOfJob, wordsOf } from './search.js';
 
 /** A sender, with the numbers of its jobs that are queued (`waiting`) or assigned to a runner (`held`). */
@@ -30,7 +30,9 @@ export interface SenderRow {
 
 export interface Dashboard extends Fleet {
   readonly senders: Part<SenderRow>;
-  /** The number of `online` runners that are quarantined for a task. Like `counts`, it ignores Find. */
+  /** The number of `online` runners that are on trial. Like `counts`, it ignores Find. */
+  readonly onTrial: number;
+  /** The number of the other `online` runners that are quarantined for a task. It ignores Find too. */
   readonly quarantinedForTask: number;
   /** The number of waiting jobs in all rows of `taskQueue` that match Find. */
   readonly queuedJobs: number;
@@ -49,11 +51,12 @@ export function dashboardOf(snapshot: Snapshot, allSenders: readonly SenderRow[]
     failures: matching(snapshot.failures, ofFailure),
   };
   const senders = matching(allSenders, ofSender);
-  const online = snapshot.machines.filter(({ state }) => state === 'online');
+  const online = snapshot.machines.filter((machine) => machine.state === 'online' && !isOnTrial(machine));
   return {
     ...viewOf(found, { find: '', most }),
     counts: viewOf(snapshot, { find: '', most: 0 }).counts,
     senders: { total: senders.length, list: senders.slice(0, most) },
+    onTrial: snapshot.machines.filter(isOnTrial).length,
     quarantinedForTask: online.filter((machine) => quarantinedTasksOf(machine).length > 0).length,
     queuedJobs: found.taskQueue.reduce((sum, { waiting }) => sum + waiting, 0),
   };

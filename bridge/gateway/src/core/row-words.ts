@@ -7,8 +7,14 @@ export function quarantinedTasksOf({ tasks }: Machine): string[] {
   return tasks.filter(({ quarantine }) => quarantine !== null).map(({ name }) => name);
 }
 
+/** Whether a runner's quarantine for all work has run out, and no job has succeeded there since. */
+export function isOnTrial({ state, quarantine }: Machine): boolean {
+  return state === 'online' && quarantine !== null;
+}
+
 export function runnerStateOf(machine: Machine): string {
   if (machine.state === 'away') return 'offline';
+  if (isOnTrial(machine)) return 'on trial';
   const tasks = machine.state === 'online' ? quarantinedTasksOf(machine) : [];
   return tasks.length === 0 ? machine.state : `quarantined for ${tasks.join(', ')}`;
 }
