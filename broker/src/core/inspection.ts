@@ -221,8 +221,8 @@ function inspectJob(core: Core, peer: Peer, request: Inspect): void {
   const view = jobText(core, peer, job, true);
   const error = job.error === null ? 'null' : errorText(errorFor(peer, job.error));
   const stopping = (isFinal(job.state) && isStillStopping(core, job)) || undefined;
-  const { interruptions, lastExecutor: executor } = job;
-  const tries = jobMembers({ interruptions, timeout_ms: job.definition.timeoutMs, stopping, executor });
+  const { interruptions, lastExecutor: executor, retriedAt: retried_at } = job;
+  const tries = jobMembers({ interruptions, timeout_ms: job.definition.timeoutMs, stopping, executor, retried_at });
   const sharing = sharingOf(core, peer, job, endlessWait(core, peer, job));
   const more = runFields(job) + sessionOf(core, job) + sharing + tries + rawJobMember('error', error);
   answer(core, peer, request, `${view.slice(0, -1)}${more}}`, null);

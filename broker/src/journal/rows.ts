@@ -25,6 +25,7 @@ export type StoredTerms = Pick<
 > &
   JobLabels & {
     readonly spent: number;
+    readonly retriedAt?: number | undefined;
     readonly newPriority?: number | undefined;
     readonly cancelId?: string | undefined;
     readonly fromJob?: string | undefined;
@@ -120,7 +121,7 @@ export function termsText(job: Job): string | null {
     assumedSubmitter(job.id, definition.task, cwd) === 'program' &&
     (newPriority ?? job.cancelId ?? job.fromJob ?? foreign ?? suspension ?? step ?? undeliveredStep) === null &&
     Object.values(labelsOf(origin)).every((label) => label === undefined) &&
-    (hasTaskRetries ?? availabilityKey) === undefined
+    (hasTaskRetries ?? availabilityKey ?? job.retriedAt) === undefined
   )
     return null;
   return JSON.stringify({
@@ -133,6 +134,7 @@ export function termsText(job: Job): string | null {
     hasTaskRetries,
     availabilityKey,
     spent,
+    retriedAt: job.retriedAt,
     newPriority: newPriority ?? undefined,
     cancelId: job.cancelId ?? undefined,
     fromJob: job.fromJob ?? undefined,
@@ -175,6 +177,7 @@ export function jobOf(row: JobRow): Job {
   job.state = JOB_STATES[endState ?? row.state] ?? 'discarded';
   job.attempt = row.attempt;
   job.spentAttempts = spent;
+  job.retriedAt = terms.retriedAt;
   job.newPriority = newPriority;
   job.cancelId = terms.cancelId ?? null;
   job.fromJob = terms.fromJob ?? null;

@@ -344,6 +344,7 @@ const job = object(
     used_units: record(list(text)),
     ...{ args: any, interruptions: number, timeout_ms: number, error: orNull(fields), stopping: flag },
     executor: object({ name: text, software: maybeText, pid: maybeNumber }),
+    retried_at: number,
     submitter: text,
     session: object({ state: text, opened_at: maybeNumber, labels: fields }),
     progress,

@@ -107,6 +107,7 @@ function replace(core: Core, old: Job, script: string | null): Job {
   job.isPrivate ||= old.isPrivate;
   job.attempt = old.attempt;
   job.spentAttempts = old.attempt;
+  job.retriedAt = core.now.wall;
   admit(core, job);
   return job;
 }

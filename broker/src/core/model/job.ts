@@ -216,6 +216,8 @@ export class Job {
   attempt = 0;
   /** How many attempts were made before the last `retry` request. They do not count against `maxAttempts`. */
   spentAttempts = 0;
+  /** UTC ms of the last `retry` request. */
+  retriedAt: number | undefined = undefined;
   interruptions = 0;
   /**
    * Counts how often the executor was stopped from outside reelhost while it ran this job. The journal does not store

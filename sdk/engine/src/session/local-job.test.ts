@@ -80,7 +80,7 @@ test("a job's key stays the same until its owner retries it, and differs from th
   const keys = [
     await keyOf('a', { a: root }),
     await keyOf('b', { b: root }),
-    await keyOf('a', { a: { ...root, max_attempts: 4 } }),
+    await keyOf('a', { a: { ...root, retried_at: 1_000 } }),
     await keyOf('a', { a: { ...root, created_at: 2 } }),
     await keyOf('s', { a: root, s: step('one') }),
     await keyOf('s', { a: root, s: step('two') }),

@@ -21,6 +21,7 @@ export interface LocalJobView {
   readonly name?: string | undefined;
   readonly named?: boolean | undefined;
   readonly max_attempts?: number | undefined;
+  readonly retried_at?: number | undefined;
   readonly created_at?: number | undefined;
   readonly root?: string | undefined;
   readonly step_path?: readonly string[] | undefined;
@@ -57,12 +58,13 @@ export async function localJob(
   // Name a step's list after its place in the script, because the step gets a new id when its host restarts.
   const key = root === undefined ? id : hashOf([root, path]);
   const folder = folderOf(root ?? id);
-  // `reelhost retry` raises `max_attempts`, and an automatic retry does not.
-  const { max_attempts: round, created_at: createdAt } = root === undefined ? view : await viewOf(root);
+  const outermost = root === undefined ? view : await viewOf(root);
+  // Only `reelhost retry` changes the round. It does not raise `max_attempts` if no attempt has counted.
+  const round = outermost.retried_at ?? outermost.max_attempts;
   const file = folder && join(folder, `gateway-jobs-${key}`);
   const openJobs = round === undefined ? new OpenJobs() : new OpenJobs(file, round, checkFolder);
   // A submitter can choose a job's id, so the id alone may recur on another host that has the same token.
-  const jobKey = round === undefined ? undefined : hashOf([key, createdAt, round]);
+  const jobKey = round === undefined ? undefined : hashOf([key, outermost.created_at, round]);
   return { [LOCAL_JOB]: { title: view.named === true ? view.name : undefined, jobKey, openJobs } };
 }
 
