@@ -1,6 +1,6 @@
 /** An output folder on a real mount that comes and goes. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, readdirSync, rmdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmdirSync, statSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { requires } from '@reelhost/fixtures/harness';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -38,6 +38,17 @@ describe.runIf(requires('mount'))('a recorded mount point', () => {
     expect(readdirSync(nas())).toEqual([]);
     mount();
     await expect(start(nas(name))).resolves.toBeDefined();
+  });
+
+  it('is not listed at every poll', async () => {
+    const places = await start(nas());
+    const running = new FolderPresence(optionsOf(places.out));
+    const isListed = () => {
+      utimesSync(nas(), 0, 1);
+      expect(running.findMissing(places)).toBeUndefined();
+      return statSync(nas()).atimeMs > 0;
+    };
+    expect([isListed(), isListed()]).toEqual([true, false]);
   });
 
   it('is named as the cause if the watched folder has gone with it', async () => {

@@ -28,6 +28,7 @@ export class FolderPresence {
   readonly #formerFolder: string | undefined;
   readonly #namedOut: string | undefined;
   #waitsForMount = false;
+  #wasOutUsable = false;
 
   constructor(options: PathOptions & { readonly out?: string | undefined }) {
     this.#stateFolder = stateFolderOf(options);
@@ -41,6 +42,7 @@ export class FolderPresence {
    */
   findMissing({ folder, out }: WatchPaths, create?: string): MissingFolder | undefined {
     const missingOut = out === '' ? undefined : this.#checkOut(out, create);
+    this.#wasOutUsable = missingOut === undefined;
     // If both folders are missing, report the watched folder, but keep any advice to mount the output folder's disk.
     // The watched folder may be on that disk too. A user told to create it would write into the empty mount point.
     return isReachable(folder) ? missingOut : { ...missingOut, which: 'folder' };
@@ -55,7 +57,8 @@ export class FolderPresence {
     const isRetired = this.#waitsForMount && unmounted !== undefined;
     this.#waitsForMount = unmounted?.isEmpty === true;
     if (unmounted?.isEmpty === true) return { which: 'out', reason: unmountedText(unmounted.path, out) };
-    const reason = unmountedOutReason(out);
+    // That check lists the folder, which is too slow on a share for every poll. `OutMount` notices a later unmount.
+    const reason = wasThere && this.#wasOutUsable ? undefined : unmountedOutReason(out);
     if (reason !== undefined) return { which: 'out', reason };
     try {
       if (!wasThere && (create !== undefined || isRetired)) makeLastFolder(create ?? out);
