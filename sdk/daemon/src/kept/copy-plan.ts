@@ -1,6 +1,7 @@
 /** Chooses which files are copied before a task's job, and on which disk each copy lies while the job runs. */
 import { diskSpace } from '../platform/disk-space.js';
 import type { Origin } from '../tasks/watched-job.js';
+import { NEWEST_BYTES } from './spare-copies.js';
 
 export interface Wanted {
   readonly origin: Origin;
@@ -40,20 +41,24 @@ export function withinLimits<File extends Wanted>(files: readonly File[]): File[
 }
 
 /**
- * Sends the first 64 MiB of results to the state directory, as far as its disk has room. A spare copy that has room on
- * neither disk is left out.
+ * Sends the first 64 MiB of results to the state directory, as far as its disk has room. Beyond that, it sends a file
+ * that the watch did not make, if the state directory could keep it as a spare copy. The task may not touch that file,
+ * and must then not publish its copy. A spare copy that has room on neither disk is left out.
  */
 export async function placeCopies<File extends Wanted>(
   files: readonly File[],
   inState: Room,
 ): Promise<{ toState: File[]; toKept: File[] }> {
   const state = { ...inState, bytes: Math.min(inState.bytes, MAX_COPIED_BYTES) };
+  const beyond = { ...inState, bytes: Math.min(inState.bytes - state.bytes, NEWEST_BYTES) };
+  const fitsState = (file: File): boolean =>
+    takes(state, file) || (file.origin === 'foreign' && takes(beyond, { origin: 'own', bytes: file.bytes }));
   const rooms = new Map<string, Room>();
   const [toState, toKept]: [File[], File[]] = [[], []];
   // The copy of an inherited result ends in the kept folder in any case.
   const order = ({ origin, isUnlimited }: File): number => (isUnlimited ? 1 + Number(origin === 'inherited') : 0);
   for (const file of files.toSorted((a, b) => order(a) - order(b) || a.bytes - b.bytes)) {
-    if (!file.isInput && takes(state, file)) toState.push(file);
+    if (!file.isInput && fitsState(file)) toState.push(file);
     else if (file.origin !== 'own') toKept.push(file);
     else {
       const room = rooms.get(file.parent) ?? (await roomIn(file.parent));

@@ -181,12 +181,20 @@ test('in a large folder, one listing serves a whole job, whose new results still
 describe('the state directory', () => {
   const ofB = () => ({ out: { folder: dir, name: 'b', others: [] } });
 
-  test('takes the first 64 MiB of copies, and the kept folder takes the rest', async () => {
+  test('takes only the first 64 MiB of copies on a small disk, and the kept folder takes the rest', async () => {
+    setFree(4 * GIB, 400 * MIB);
     for (const [name, bytes] of Object.entries({ 'a.1': 30 * MIB, 'a.2': 31 * MIB, 'a.3': 32 * MIB }))
       resize(name, bytes);
     const { job } = await beginJob(undefined, { hasLeft: true });
     const waiting = ['a.1', 'a.2'].map((name) => `state/lasting/${job.id}/foreign/${name}.~1~`);
     expect(keys()).toEqual(['lasting/a.3.~1~', ...waiting]);
+  });
+
+  test("hides the copy of the owner's large file from the task, but not that of a large result", async () => {
+    const known = await runJob(() => resize('a.wav', 65 * MIB));
+    resize('a.mkv', 65 * MIB + 1);
+    const { job } = await beginJob(known, { hasLeft: true });
+    expect(keys()).toEqual(['lasting/a.wav.~1~', `state/lasting/${job.id}/foreign/a.mkv.~1~`]);
   });
 
   test.each([
