@@ -1,4 +1,4 @@
-/** The preset `audio` on cover art with and without a location. The pictures follow the EXIF, XMP and PNG standards. */
+/** The preset `audio` on cover art with and without a location. The pictures follow the EXIF, IPTC, XMP and PNG standards. */
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -18,22 +18,30 @@ const EXIF = {
 const exif = (order) => Buffer.concat([EXIF[order], SECRET, hex('00')]);
 const UPRIGHT = hex('4d4d002a 00000008 0001 0112 0003 00000001 00010000 00000000');
 const XMP = Buffer.from(`<rdf:Description exif:GPSLatitude="48,51N" exif:GPSMapDatum="${SECRET}"/>`);
+/** Photoshop's resource 0404 with one IPTC dataset, the sublocation. */
+const IPTC = Buffer.concat([hex('3842494d 0404 0000 0000000d 1c025c 0008'), SECRET, hex('00')]);
+const MOTION = Buffer.from('<rdf:Description GCamera:MotionPhoto="1"/>');
 const size = (number, bytes) => hex(number.toString(16).padStart(bytes * 2, '0'));
 
-const segment = (name, data) => (jpeg) => {
-  const body = Buffer.concat([Buffer.from(name), data]);
-  return Buffer.concat([jpeg.subarray(0, 2), hex('ffe1'), size(body.length + 2, 2), body, jpeg.subarray(2)]);
-};
+const segment =
+  (name, data, marker = 'ffe1') =>
+  (jpeg) => {
+    const body = Buffer.concat([Buffer.from(name), data]);
+    return Buffer.concat([jpeg.subarray(0, 2), hex(marker), size(body.length + 2, 2), body, jpeg.subarray(2)]);
+  };
 const chunk = (type, data, at) => (png) => {
   const body = Buffer.concat([Buffer.from(type), data]);
   return Buffer.concat([png.subarray(0, at), size(data.length, 4), body, size(crc32(body), 4), png.subarray(at)]);
 };
+const withVideo = (jpeg) => Buffer.concat([segment('http://ns.adobe.com/xap/1.0/\0', MOTION)(jpeg), SECRET]);
 const [FIRST, LAST] = [33, -12];
 const PACKED = deflateSync(XMP);
 const COVERS = [
   ['big-endian EXIF', 'small.jpg', segment('Exif\0\0', exif('big')), true],
   ['little-endian EXIF', 'large.jpg', segment('Exif\0\0', exif('little')), true],
   ['XMP', 'small.jpg', segment('http://ns.adobe.com/xap/1.0/\0', XMP), true],
+  ['IPTC', 'small.jpg', segment('Photoshop 3.0\0', IPTC, 'ffed'), false],
+  ['the appended video', 'small.jpg', withVideo, false],
   ['EXIF', 'small.png', chunk('eXIf', exif('big'), FIRST), true],
   ['EXIF after the pixels', 'large.png', chunk('eXIf', exif('big'), LAST), false],
   ['compressed XMP', 'small.png', chunk('zTXt', Buffer.concat([Buffer.from('xmp\0\0'), PACKED]), FIRST), false],
