@@ -20,6 +20,7 @@ export {
   NO_TERMS,
   type StoredExecution,
 } from './model/job.js';
+export { cursorAfter } from './model/job-cursor.js';
 export { allowedSilenceMs } from './model/peer.js';
 export { Schedule, type ScheduleDefinition } from './model/schedule.js';
 export { Session } from './model/session.js';

@@ -25,6 +25,7 @@ import { errorFor, outcomeErrorFor } from './jobs/ownership.js';
 import { nextJobs } from './jobs/start-order.js';
 import { findSession, keptJob, resultOf } from './lookup.js';
 import { isFinal, isSkipped, type Job, type JobError } from './model/job.js';
+import { cursorAfter } from './model/job-cursor.js';
 import type { Peer } from './model/peer.js';
 import { sessionText } from './model/session.js';
 import { distinctUnits } from './model/shares.js';
@@ -64,11 +65,13 @@ const WAITING = 'waiting';
  * Returns an error message for an invalid filter or cursor. Without the error, the client would get an empty page or
  * the first page again, and take it for a valid reply.
  */
-function wrongPage(core: Core, { what, state, cursor, id }: Inspect): string | undefined {
+function wrongPage(core: Core, request: Inspect): string | undefined {
+  const { what, state, cursor, id } = request;
   if (what !== 'jobs' && what !== 'steps' && what !== 'sessions') return undefined;
   const states: readonly string[] = what !== 'sessions' ? [...JOB_STATES, FAILED, WAITING] : SESSION_STATES;
   if (state !== undefined && !states.includes(state)) return `state must be one of ${states.join(', ')}`;
-  if (what !== 'sessions' && cursor !== undefined && !/^\d{1,15}$/.test(cursor))
+  const form = isByEnd(request) ? /^\d{1,15}\.\d{1,15}$/ : /^\d{1,15}$/;
+  if (what !== 'sessions' && cursor !== undefined && !form.test(cursor))
     return 'cursor must be next_cursor of the page before';
   if (what === 'jobs' && state === undefined && id !== undefined && id.length < SHORTEST_ID && !findSession(core, id))
     return `id must have at least ${SHORTEST_ID} characters`;
@@ -127,6 +130,11 @@ function isLive(state: string | undefined): boolean {
   return state === WAITING || JOB_STATES.some((each) => each === state && !isFinal(each));
 }
 
+/** Whether the list is in the order of its jobs' ends. */
+function isByEnd({ what, state }: Inspect): boolean {
+  return what === 'jobs' && state !== undefined && !isLive(state);
+}
+
 /** Lists unfinished jobs from memory, to avoid searching a long history. The newest come first, as in the journal. */
 function liveJobs(core: Core, peer: Peer, request: Inspect): JobPage {
   const before = request.cursor === undefined ? Number.POSITIVE_INFINITY : Number(request.cursor);
@@ -142,19 +150,20 @@ function liveJobs(core: Core, peer: Peer, request: Inspect): JobPage {
     if (job.seq < before && job.state === state && isWanted(job)) found.push(job);
   }
   found.sort((a, b) => b.seq - a.seq);
-  return limited({ jobs: found, nextCursor: null }, request.limit);
+  return limited({ jobs: found, nextCursor: null }, request);
 }
 
-function limited(page: JobPage, limit: number): JobPage {
-  const jobs = page.jobs.slice(0, limit);
-  return jobs.length < page.jobs.length ? { jobs, nextCursor: String(jobs.at(-1)?.seq) } : page;
+function limited(page: JobPage, request: Inspect): JobPage {
+  const jobs = page.jobs.slice(0, request.limit);
+  const last = jobs.at(-1);
+  return last && jobs.length < page.jobs.length ? { jobs, nextCursor: cursorAfter(last, isByEnd(request)) } : page;
 }
 
 function findPage(core: Core, peer: Peer, request: Inspect): JobPage {
   if (request.what === 'jobs' && isLive(request.state)) return liveJobs(core, peer, request);
   const read = peer.isForeign ? { ...request, limit: MAX_FILTERED_JOBS } : request;
   const { jobs, nextCursor } = request.what === 'steps' ? core.archive.listSteps(read) : core.archive.listJobs(read);
-  return limited({ jobs: jobs.filter((job) => mayAccess(core, peer, job)), nextCursor }, request.limit);
+  return limited({ jobs: jobs.filter((job) => mayAccess(core, peer, job)), nextCursor }, request);
 }
 
 /** Returns a page of jobs and the next cursor. The page ends early if long errors would make it exceed a frame. */
@@ -170,7 +179,7 @@ function jobsPage(core: Core, peer: Peer, request: Inspect): [string, string | n
       return [`[${texts.join(',')}]`, request.state === WAITING ? null : last];
     capacity -= text.length;
     texts.push(text);
-    last = String(job.seq);
+    last = cursorAfter(job, isByEnd(request));
   }
   return [`[${texts.join(',')}]`, page.nextCursor];
 }

@@ -1,7 +1,7 @@
 /** Reads pages of jobs and sessions for inspection. A cursor is the key of the last row shown. */
 import { partsQueue } from '@reelhost/protocol';
 import type { Database } from 'better-sqlite3';
-import type { Ended, JobPage, PageRequest, SessionPage } from '../core/index.js';
+import { cursorAfter, type Ended, type JobPage, type PageRequest, type SessionPage } from '../core/index.js';
 import { type JobRow, jobOf, LIST_JOBS, STATE_NUMBER, sessionOf } from './rows.js';
 import { TOMBSTONE } from './schema.js';
 
@@ -14,7 +14,7 @@ import { TOMBSTONE } from './schema.js';
  */
 export function listJobs(database: Database, request: PageRequest): JobPage {
   const { state, limit, cursor, id, tasks } = request;
-  if (state !== undefined) return pageOf(endedJobs(database, state, request), limit);
+  if (state !== undefined) return pageOf(endedJobs(database, state, request), limit, true);
   const which = `jobs.seq IN (
     SELECT seq FROM jobs WHERE session_id = ? UNION ALL SELECT seq FROM jobs WHERE id BETWEEN ? AND ?)`;
   const text = `${LIST_JOBS} WHERE ${id === undefined ? 'true' : which} AND jobs.seq < ?
@@ -58,15 +58,16 @@ function ofTasks(column: string, tasks: readonly string[] | undefined): string {
   return tasks === undefined ? '' : ` AND ${column} IN (${tasks.map(() => '?').join()})`;
 }
 
-function pageOf(rows: readonly JobRow[], limit: number): JobPage {
-  return { jobs: rows.map(jobOf), nextCursor: rows.length < limit ? null : (rows.at(-1)?.seq.toString() ?? null) };
+function pageOf(rows: readonly JobRow[], limit: number, isByEnd = false): JobPage {
+  const jobs = rows.map(jobOf);
+  const last = jobs[limit - 1];
+  return { jobs, nextCursor: last === undefined ? null : cursorAfter(last, isByEnd) };
 }
 
 /** Lists finished jobs by end time, so that an index alone selects the page and only its jobs are read. */
 function endedJobs(database: Database, state: string, request: PageRequest): JobRow[] {
   const { limit, cursor, tasks } = request;
-  const from = Number(cursor ?? Number.MAX_SAFE_INTEGER);
-  const end = database.prepare('SELECT completed_at FROM outcomes WHERE seq = ?').pluck().get(from);
+  const [from = Number.MAX_SAFE_INTEGER, before = Number.MAX_SAFE_INTEGER] = cursor?.split('.').map(Number) ?? [];
   const which = state === 'failed' ? 'failure IS NOT NULL' : `state = ${STATE_NUMBER[state] ?? -1}`;
   const ofJob = (column: string): string => `(SELECT ${column} FROM jobs WHERE jobs.seq = outcomes.seq)`;
   const selected = ofTasks(ofJob('task'), tasks) + ofQueue(ofJob('queue'), request);
@@ -76,7 +77,6 @@ function endedJobs(database: Database, state: string, request: PageRequest): Job
        ORDER BY completed_at DESC, seq DESC LIMIT ?`,
     )
     .pluck();
-  const before = (end as number | undefined) ?? Number.MAX_SAFE_INTEGER;
   const find = database.prepare(`${LIST_JOBS} WHERE jobs.seq = ?`);
   const found = seqs.all(before, before, from, ...filterValues(request), limit) as number[];
   return found.map((seq) => find.get(seq) as JobRow);

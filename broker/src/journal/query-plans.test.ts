@@ -48,8 +48,8 @@ function statements(): { readonly all: string[]; readonly plan: (sql: string) =>
     journal.readArgs(inSession);
     journal.findSession('s');
     journal.listJobs({ limit: 10 });
-    journal.listJobs({ state: 'cancelled', limit: 10, cursor: '1' });
-    journal.listJobs({ state: 'failed', limit: 10, cursor: '1' });
+    journal.listJobs({ state: 'cancelled', limit: 10, cursor: '1.1' });
+    journal.listJobs({ state: 'failed', limit: 10, cursor: '1.1' });
     journal.listJobs({ id: 's', limit: 10 });
     journal.listSessions({ limit: 10 });
     journal.listEnded(NOW, 10);
@@ -129,7 +129,7 @@ test('jobs with one final state are listed latest end first, page by page, even 
     recordsOf([finishedJob(1, NOW), cancelled(2, NOW + 9), cancelled(3, NOW), cancelled(4, NOW), cancelled(5, NOW)]),
   );
   const pages: number[][] = [];
-  for (let cursor = String(Number.MAX_SAFE_INTEGER); pages.length < 9; ) {
+  for (let cursor: string | undefined; pages.length < 9; ) {
     const page = journal.listJobs({ state: 'cancelled', limit: 2, cursor });
     pages.push(page.jobs.map((job) => job.seq));
     if (page.nextCursor === null) break;
@@ -138,6 +138,16 @@ test('jobs with one final state are listed latest end first, page by page, even 
   expect(pages).toEqual([[2, 5], [4, 3], []]);
   expect(journal.listJobs({ state: 'discarded', limit: 2 })).toEqual({ jobs: [], nextCursor: null });
   expect(journal.listJobs({ limit: 9, cursor: '4' }).jobs.map((job) => job.seq)).toEqual([3, 2, 1]);
+  journal.close();
+});
+
+test('a list of one final state goes on after a job that has since been retried and has ended again', () => {
+  const { journal } = openJournal(directory, 'normal', 'x');
+  const cancelled = (seq: number, at: number) => finishedJob(seq, at, { state: 'cancelled' });
+  journal.commit(recordsOf([1, 2, 3].map((seq) => cancelled(seq, NOW + seq))));
+  const cursor = journal.listJobs({ state: 'cancelled', limit: 2 }).nextCursor ?? undefined;
+  journal.database.prepare('UPDATE outcomes SET completed_at = ? WHERE seq = 2').run(NOW + 9);
+  expect(journal.listJobs({ state: 'cancelled', limit: 2, cursor }).jobs.map((job) => job.seq)).toEqual([1]);
   journal.close();
 });
 

@@ -70,6 +70,22 @@ class Reads(BrokerCase):
 
         self.assertEqual(asyncio.run(main()), [ids[4]])
 
+    def test_jobs_of_a_final_state_come_once_although_they_are_retried_meanwhile(self) -> None:
+        client = self.client()
+        ids = [client.enqueue("again", timeout=60).id for _ in range(5)]
+        for id in ids:
+            client.cancel(id)
+        listed, cursor = [], None
+        while len(listed) <= len(ids):
+            jobs, cursor = client.jobs(state="cancelled", task="again", limit=2, cursor=cursor)
+            for job in jobs:
+                listed.append(job["id"])
+                client.retry(job["id"])
+                client.cancel(job["id"])
+            if cursor is None:
+                break
+        self.assertEqual(listed, ids[::-1])
+
     def test_output_has_what_a_handler_has_logged_up_to_its_end(self) -> None:
         executor = reelhost.Executor(self.socket)
 
