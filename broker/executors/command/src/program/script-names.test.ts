@@ -84,6 +84,10 @@ test.each([
   );
 });
 
+test('the remedy says that the quotes around the placeholders must go', () => {
+  expect(problemOf(['sh', '-c', `cat "{file}" > '{out}.txt'`], BAD)).toContain('no other quotes around "$1" or "$2"');
+});
+
 test.each([
   [['sh', '-c', 'gzip < "$1" > "$2"', 'sh', '{file}', '{out}']],
   [['sh', '-c', 'wc "$@"', 'sh', '-c', '{file}']],

@@ -61,5 +61,7 @@ function remedy(shell: string, placeholders: readonly string[], given: number): 
   const parameter = (at: number): string => (isFish ? `$argv[${given + 1 + at}]` : `"$${Math.max(given, 1) + at}"`);
   const edits = placeholders.map((placeholder, at) => `${parameter(at)} for ${placeholder}`).join(' and ');
   const values = added.map((word) => `"${word}"`).join(', ');
-  return `pass each name as an argument: write ${edits} in the task's script, and append ${values} to its command`;
+  const parameters = placeholders.map((_, at) => parameter(at)).join(' or ');
+  const advice = `write ${edits} in the task's script, and append ${values} to its command`;
+  return `pass each name as an argument: ${advice}; leave no other quotes around ${parameters}`;
 }
