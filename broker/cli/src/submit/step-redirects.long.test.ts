@@ -88,6 +88,39 @@ describe.concurrent("a file with a step's output", () => {
   });
 });
 
+describe.concurrent('a step in the background', () => {
+  const SLOW = `rm -f began over; step slow -- sh -c 'touch began; until test -e over; do sleep 0.1; done; test -e fixed' &
+    until test -e began; do sleep 0.1; done`;
+
+  test('is not blamed for a file that the script redirects again', async () => {
+    const script = `touch fixed; step one -- echo 1 > last; test -e again || { ${SLOW}; }
+      slow=$!; step two -- sh -c 'touch over; until test -e go; do sleep 0.1; done; echo 2' > last &
+      test -e again || wait $slow; touch go; wait`;
+    const { state, read } = await retried('reused', script);
+    expect([state, read('last')]).toEqual(['completed', '2\n']);
+  });
+
+  test("is not blamed for a file that the script empties for another step's replay", async () => {
+    const script = `if test -e again && ! test -e fixed; then
+        touch fixed; ${SLOW}; : > own; touch over; wait; exit 1
+      fi
+      step quick -- echo 1 > own`;
+    const { id, state, read } = await retried('parallel', script);
+    expect(state).toBe('discarded');
+    await owner.ask((client) => client.retry(id));
+    expect([(await owner.ended(id)).state, read('own')]).toEqual(['completed', '1\n']);
+  });
+});
+
+test('rows that a replay has left in place are still guarded against a rewrite', async () => {
+  const script = `exec 2> log; step rows -- echo password >> rows
+    if test -e again; then step redact -- sed -i /password/d rows; exit 1; fi`;
+  const { id, read } = await retried('replayed', script);
+  await owner.ask((client) => client.retry(id));
+  await owner.ended(id);
+  expect([read('rows'), read('log')]).toEqual(['', expect.stringContaining('rewritten during step "redact"')]);
+});
+
 test("the record of a job's redirections goes with the job", async () => {
   const { id } = await retried('removed', 'step one -- echo 1 >> rows');
   const record = join(owner.places.stateDir, 'output', `${id}.redirects`);

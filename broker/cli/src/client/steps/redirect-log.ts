@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { makePrivateFolder } from '@reelhost/daemon/fs/private-folder';
 
 export type RedirectEntry =
-  /** In the attempt `run`, the step `job` began to write to the file, which had `size` bytes. */
+  /** In the attempt `run`, the step `job` began to write or replay its output to the file, which had `size` bytes. */
   | { kind: 'written'; path: string; job: string; run: number; size: number }
   /** While the file had the fingerprint `mark`, its content had this hash. */
   | { kind: 'hashed'; path: string; mark: string; sha256: string }

@@ -15,11 +15,18 @@ const fingerprint = ({ ino, size, mtimeNs, ctimeNs }: BigIntStats): string => `$
  * Call this before a step is requested, and the returned function when that step has run.
  * @param ownPath the step's own standard output. It grows with each step of a loop, so it is not hashed each time, and
  * counts as rewritten only if it was replaced or has shrunk.
+ * @param since when the current attempt of the outermost job began. A file of an earlier attempt is not watched, because
+ * the script may be about to empty it for a step that runs beside this one.
  */
-export function watchRedirected(log: RedirectLog, ownPath: string | undefined): (job: string, step: string) => void {
+export function watchRedirected(
+  log: RedirectLog,
+  ownPath: string | undefined,
+  since: number,
+): (job: string, step: string) => void {
   const entries = log.read();
   const hashes = new Map(entries.flatMap((e) => (e.kind === 'hashed' ? [[`${e.mark} ${e.path}`, e.sha256]] : [])));
-  const watched = [...new Set(entries.map(({ path }) => path))].flatMap((path) => {
+  const paths = entries.flatMap((entry) => (entry.kind === 'written' && entry.run >= since ? entry.path : []));
+  const watched = [...new Set(paths)].flatMap((path) => {
     const before = statsOf(path);
     if (before === undefined || before.size === 0n) return [];
     const mark = fingerprint(before);
@@ -28,6 +35,12 @@ export function watchRedirected(log: RedirectLog, ownPath: string | undefined): 
     if (sha256 !== undefined && known === undefined) log.add({ kind: 'hashed', path, mark, sha256 });
     return { path, before, sha256 };
   });
+  /** Whether the script has emptied the file for another of its steps, while this one ran in the background. */
+  const isRedirectedAnew = (path: string, job: string): boolean =>
+    log
+      .read()
+      .slice(entries.length)
+      .some((e) => e.kind === 'written' && e.path === path && e.size === 0 && e.run === log.run && e.job !== job);
   return (job, step) => {
     for (const { path, before, sha256 } of watched) {
       const after = statsOf(path);
@@ -35,7 +48,7 @@ export function watchRedirected(log: RedirectLog, ownPath: string | undefined): 
       const isKept =
         after.size >= before.size &&
         (sha256 === undefined ? after.ino === before.ino : (hashOf(path, before.size) ?? sha256) === sha256);
-      if (!isKept) log.add({ kind: 'rewritten', path, job, step });
+      if (!isKept && !isRedirectedAnew(path, job)) log.add({ kind: 'rewritten', path, job, step });
     }
   };
 }

@@ -24,12 +24,14 @@ export async function prepareRedirects(
 ): Promise<FollowRedirects | undefined> {
   const stateDir = stateDirOf(client.terms);
   // If the parent is unknown, the request for the step reports that.
-  const script = (await inspect(client, 'job', { id: parent }).catch(() => undefined))?.data;
+  const viewOf = async (id: string) => (await inspect(client, 'job', { id }).catch(() => undefined))?.data;
+  const script = await viewOf(parent);
   if (stateDir === undefined || script === undefined) return undefined;
   const root = script.root ?? parent;
   const log = new RedirectLog(jobFolder(outputDirOf(stateDir), root) + REDIRECTS, script.started_at ?? 0);
   const path = tryTo(() => (fstatSync(1).isFile() ? readlinkSync('/proc/self/fd/1') : undefined));
-  const noteRewrites = watchRedirected(log, path);
+  const outermost = root === parent ? script : await viewOf(root);
+  const noteRewrites = watchRedirected(log, path, outermost?.started_at ?? 0);
   return async (handle, isRecorded) => {
     const { jobId } = handle;
     if (!isRecorded) handle.outcome.then(() => noteRewrites(jobId, name)).catch(() => undefined);
@@ -44,13 +46,18 @@ export async function prepareRedirects(
 }
 
 function recordOutput(log: RedirectLog, path: string, job: string): void {
+  const isAppending = (Number.parseInt(stdoutField('flags'), 8) & constants.O_APPEND) !== 0;
+  const appended = isAppending ? new AppendedOutput(log, path, job, writeToFile) : undefined;
   let hasBegun = false;
-  const write = (bytes: Buffer): void => {
+  const begin = (): void => {
     if (!hasBegun) log.add({ kind: 'written', path, job, run: log.run, size: fstatSync(1).size });
     hasBegun = true;
-    writeToFile(bytes);
   };
-  const isAppending = (Number.parseInt(stdoutField('flags'), 8) & constants.O_APPEND) !== 0;
-  const appended = isAppending ? new AppendedOutput(log, path, job, write) : undefined;
-  filterFileOutput(appended === undefined ? write : (bytes) => appended.write(bytes));
+  // The shell has emptied the file, which a step in the background must know even if this one prints much later.
+  if (!isAppending && fstatSync(1).size === 0) begin();
+  filterFileOutput((bytes) => {
+    begin();
+    if (appended === undefined) writeToFile(bytes);
+    else appended.write(bytes);
+  });
 }
