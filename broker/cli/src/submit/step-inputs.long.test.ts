@@ -40,6 +40,18 @@ describe.runIf(requires('system-ffmpeg')).concurrent('a retry after a failed upl
     expect(job.published()).toBe('new film');
   });
 
+  test('is refused to an edit too, which leaves the command as it is', async () => {
+    owner.write('edited/in.raw', 'old film');
+    const submit = `cd edited && reelhost submit --no-outputs -- sh -c '${ENCODE}; exit 7'`;
+    const id = (await owner.spawn('sh', '-c', submit).ended).out.trim();
+    const failed = await owner.ended(id);
+    owner.write('edited/in.raw', 'new film');
+    const { code, err } = await owner.spawn('env', 'VISUAL=sed -i s/exit.7/true/', 'reelhost', 'edit', id).ended;
+    expect([code, err]).toEqual([2, expect.stringContaining('in.raw has changed since step "encode"')]);
+    expect(await owner.inspect(id)).toEqual(failed);
+    expect(await owner.ok('jobs', id)).toContain('exit 7');
+  });
+
   test('is refused if an older file took the place of a nested, unchecked input', async () => {
     const job = await failUpload(
       'moved',
