@@ -8,7 +8,10 @@ import { User } from '../../tests/user.js';
 const task = (name: string, command: string[], more = '') =>
   `[[task]]\nname = "${name}"\ncommand = ${JSON.stringify(command)}\noutputs = []\n${more}\n`;
 const user = new User(
-  task('sort', ['sort']) + task('boxed', ['sort'], 'sandbox = true') + task('say', ['echo', '{word}']),
+  task('sort', ['sort']) +
+    task('named', ['sort', '/dev/stdin']) +
+    task('boxed', ['sort'], 'sandbox = true') +
+    task('say', ['echo', '{word}']),
 );
 afterAll(() => user.leave(), 90_000);
 
@@ -46,6 +49,12 @@ describe.runIf(requires('linux'))('input that is not passed on', { timeout: 120_
   it('is refused for a command that would open it by name', async () => {
     const refusal = { code: 2, out: '', err: expect.stringContaining('--stdin -') };
     expect(await shell('piped a queue -- sort /dev/stdin')).toMatchObject(refusal);
+  });
+
+  it('fails a task that would open it by name', async () => {
+    const failed = { code: 1, err: expect.stringMatching(/\/dev\/stdin empty.*--stdin -/) };
+    expect(await shell('piped a reelhost submit --wait named')).toMatchObject(failed);
+    expect(await shell('piped a reelhost submit --wait --stdin - named')).toMatchObject({ code: 0 });
   });
 
   it("stays with a loop, whose task's jobs can be repeated", async () => {

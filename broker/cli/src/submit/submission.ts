@@ -1,4 +1,5 @@
 /** Turns the words and flags of `submit` into jobs. Mistakes that need no host are rejected before a host starts. */
+import { isStdinPath } from '@reelhost/daemon/commands/unread-input';
 import { CUDA_VARIABLES, isSetByHost } from '@reelhost/daemon/gpus/cuda-variables';
 import { TWO_INPUTS } from '@reelhost/daemon/tasks/job-placeholders';
 import { type BrokerClient, raw } from '@reelhost/sdk';
@@ -52,9 +53,6 @@ export interface Submission {
   readonly warning?: string | undefined;
 }
 
-/** The names under which a program opens its standard input. */
-const STDIN_PATH = /^\/dev\/(?:stdin|fd\/0)$/;
-
 type OpenHost = () => Promise<BrokerClient>;
 
 /**
@@ -79,7 +77,7 @@ export async function readSubmission(
   const source = flags.batch ?? flags.jsonl ?? '';
   // Ask as late as possible, which gives the writer of a pipe the most time.
   const leavesInput = (): boolean =>
-    stdin === undefined && source !== '-' && !STDIN_PATH.test(source) && hasWaitingInput(step);
+    stdin === undefined && source !== '-' && !isStdinPath(source) && hasWaitingInput(step);
   if (flags.batch !== undefined && (words.length === 0 || isAfterSeparator)) {
     const { inputs, environment } = commandBatch(await readBatch(flags.batch, openHost), words, env, flags);
     if (inputs.length === 0) return undefined;
@@ -96,8 +94,7 @@ export async function readSubmission(
     const order = { ...commandOrder(words, env, flags), stdin };
     const task = await serveCommands(await openHost(), flags);
     const submission = { task, inputs: [{ args: raw('{}') }], order, leavesInput: leavesInput() };
-    const input = stdin === undefined && words.find((word) => STDIN_PATH.test(word));
-    // A program that opens an unreadable standard input by its name gets an empty one, so it would not fail by itself.
+    const input = stdin === undefined && words.find(isStdinPath);
     if (input && submission.leavesInput)
       throw usage(`${input} would be empty for the job; to copy yours, add --stdin -, or else add </dev/null`);
     if (input) printNotice(`warning: ${input} is empty for the job; to copy yours, add: --stdin -`);

@@ -19,7 +19,7 @@ import { type JobOrder, orderedVariables, orderOf } from './job-order.js';
 import { dependencyInput, jobEnvironment, jobValues } from './job-values.js';
 import { startsPython } from './python-command.js';
 import { requireNamesAsText } from './script-names.js';
-import { type StdinSource, UNREADABLE } from './stdin.js';
+import { type StdinSource, unreadableFor } from './stdin.js';
 
 export interface CommandTemplate {
   /** An absolute path, or a name to find on `PATH`. */
@@ -104,7 +104,7 @@ export async function launchOf(task: CommandTemplate, env: Launch['env'], job: T
     stdin:
       order?.stdin ??
       (task.stdin && dependencyInput(task.stdin, job)) ??
-      (hasUnreadInput(job.jobId) ? UNREADABLE : undefined),
+      (hasUnreadInput(job.jobId) ? unreadableFor(start.argv) : undefined),
   };
 }
 

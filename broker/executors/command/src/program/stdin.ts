@@ -5,6 +5,7 @@ import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { devNull, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { isStdinPath } from '@reelhost/daemon/commands/unread-input';
 import { TaskError } from '@reelhost/sdk';
 
 /** A standard input on which every read fails, as under `nohup`. */
@@ -14,6 +15,13 @@ export const UNREADABLE_ADVICE =
 
 /** The path of a file, its bytes, or {@link UNREADABLE}. */
 export type StdinSource = string | AsyncIterable<Uint8Array> | typeof UNREADABLE;
+
+/** @throws TaskError `invalid_args` if the program would open its input by name, and so not fail by itself */
+export function unreadableFor(argv: readonly string[]): typeof UNREADABLE {
+  const path = argv.find(isStdinPath);
+  if (path === undefined) return UNREADABLE;
+  throw new TaskError('invalid_args', `the program would find ${path} empty${UNREADABLE_ADVICE}`, { final: true });
+}
 
 /** Opens the input. The caller closes the file. @throws TaskError `command_failed`, or the source's own TaskError */
 export async function openStdin(source: StdinSource): Promise<FileHandle> {
