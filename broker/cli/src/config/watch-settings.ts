@@ -2,6 +2,7 @@
 import type { Fault, Settings } from '@reelhost/daemon/tasks/settings';
 import { ffmpegWords, otherProgramProblem } from '../core/ffmpeg-words.js';
 import { fieldsOf, textOf } from '../core/json-fields.js';
+import { misspeltKeyFinder, type TaskKeys } from '../core/misspelt-keys.js';
 import { gatewayProblem } from './sender-credential.js';
 import type { WatchConfig } from './watch-table.js';
 
@@ -9,6 +10,8 @@ import type { WatchConfig } from './watch-table.js';
 export interface WatchSettings extends Settings<WatchConfig, 'folder' | 'at_once'> {
   /** The arguments that each job needs, if the watch's task is a `[[task]]` of the same configuration. */
   readonly required?: readonly string[] | undefined;
+  /** The keys that such a task takes, if the watch has `args`. */
+  readonly taskKeys?: TaskKeys | undefined;
 }
 
 /** Returns the name under which the user has given a setting. */
@@ -48,9 +51,18 @@ export function* watchFaults(watch: WatchSettings, named = asKey): Generator<Fau
     yield ['args', `must name the result with {out}${unknownIn(result)}`];
   const missing = required.filter((name) => !Object.hasOwn(values, name));
   if (missing.length > 0) yield ['args', `must have "${missing.join('", "')}", which the task ${task} needs`];
+  if (watch.taskKeys !== undefined) yield* misspeltKeyFaults(watch, watch.taskKeys);
   const problem = gateway === undefined ? undefined : gatewayProblem(gateway);
   if (problem !== undefined) yield ['gateway', problem];
   if (org?.trim() === '') yield ['org', 'needs the name of an organisation'];
+}
+
+/** Finds a key of `args` with which each file would get the task's default in place of that key's value. */
+export function* misspeltKeyFaults({ args, task }: WatchSettings, keys: TaskKeys): Generator<Fault> {
+  const misspelt = args === undefined ? undefined : misspeltKeyFinder(keys)(fieldsOf(JSON.parse(args)));
+  if (misspelt === undefined) return;
+  const [key, meant] = [misspelt.key, misspelt.meant].map((name) => JSON.stringify(name));
+  yield ['args', `has ${key}, but the task ${task} takes ${meant}; correct the key, or give ${meant} too`];
 }
 
 /** Finds the keys that lack or exclude another. These faults make the whole configuration invalid, also at a start. */

@@ -79,6 +79,9 @@ test('mistakes in a submission are named', async ({ owner }) => {
     ['schedules', 'add', '--every', '1h', 'train', '{"sead":1}'],
   ])
     expect(await owner.run(...words)).toMatchObject(misspelt());
+  owner.write('inbox/a.txt', 'a');
+  const watch = await owner.run('watch', 'inbox', '--task', 'train', '--args', '{"lr":"{name}","sead":2}', '--once');
+  expect(watch).toMatchObject({ code: 2, err: expect.stringContaining('--args has "sead", but the task train takes') });
   expect(JSON.parse(await owner.ok('jobs', '--json')).jobs).toEqual([]);
 
   owner.write('extras', '{"comment":"first"}\n{"br":3}\n{"seed":3,"seeds":5}\n{"seed":4,"seeds":6}\n');

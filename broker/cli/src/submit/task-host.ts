@@ -20,6 +20,7 @@ import { changedFile } from '../config/config-source.js';
 import { LOCAL_HOST } from '../config/local-host-config.js';
 import { configPath, hostPaths } from '../config/paths.js';
 import { fieldsOf, listOf } from '../core/json-fields.js';
+import { taskKeysOf } from '../core/misspelt-keys.js';
 import { CommandError, ExitCode } from '../exit-codes.js';
 import { printNotice } from '../terminal/terminal.js';
 import { readDemands } from './job-demands.js';
@@ -160,10 +161,7 @@ export async function lookUpTask(client: BrokerClient, task: string, awaitsAny =
         demands: readDemands(demands),
         hasStdin: hasStdin === true,
         required: listOf(required).map(String),
-        placeholders: [...listOf(placeholders), ...listOf(inputs)].map(String),
-        defaulted: listOf(placeholders)
-          .filter((name) => !listOf(required).includes(name))
-          .map(String),
+        ...taskKeysOf({ placeholders, inputs, required }),
       };
     }
     const ready = runtimes.filter(({ tasks }) => Object.keys(tasks).length > 0).map(({ name }) => name);

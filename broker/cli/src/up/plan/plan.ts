@@ -12,6 +12,7 @@ import type { UpConfig } from '../../config/config.js';
 import { modelFlags } from '../../config/model-table.js';
 import { PARENT_PIPE_VARIABLE } from '../../config/parent-pipe.js';
 import { defined, flag, type PartPlan, withOwnNames } from '../../config/part.js';
+import { taskKeysOf } from '../../core/misspelt-keys.js';
 import { planExecutors } from './executor-plan.js';
 import { plannedAttributes } from './task-attributes.js';
 
@@ -54,13 +55,17 @@ export function planParts(config: UpConfig, logLevel: string, env: NodeJS.Proces
   }
   parts.push(...planExecutors(config, logLevel, env));
   for (const watch of config.watch) {
+    const attributes = watch.task === undefined ? undefined : plannedAttributes(watch.task, config);
     parts.push({
       ...daemon,
       name: `watch ${basename(watch.folder)}`,
       kind: 'watch',
       folder: watch.folder,
-      settings:
-        watch.task === undefined ? watch : { ...watch, required: plannedAttributes(watch.task, config)['required'] },
+      settings: {
+        ...watch,
+        ...(attributes && { required: attributes['required'] }),
+        ...(attributes && watch.args !== undefined && { taskKeys: taskKeysOf(attributes) }),
+      },
       args: [COMMAND_FILE, 'watch', ...socketFlags, '--state-dir', config.stateDir, '--attached', watch.folder],
       stopWithinMs: STOP_WITHIN_MS,
       vital: false,

@@ -76,6 +76,16 @@ test.each([
   expect(await checkParts(planOf(task(taskKeys) + watch(keys)).parts)).toEqual(faults);
 });
 
+test.each([
+  ['sead = 2', ['watch in: args has "sead", but the task t takes "seed"; correct the key, or give "seed" too']],
+  ['seed = 2, seeds = 5', []],
+  ['comment = "first"', []],
+])('a watch with the argument %s leaves no default in force by a misspelling', async (keys, faults) => {
+  const train = '[[task]]\nname = "t"\ncommand = ["echo", "{file}", "{seed}"]\ndefaults = { seed = 1 }\n';
+  const config = train + watch(`task = "t"\nargs = { file = "{in}", ${keys} }`);
+  expect(await checkParts(planOf(config).parts)).toEqual(faults);
+});
+
 test('a reload checks an unchanged watch if its task needs another argument', async () => {
   const [before, after] = ['defaults = { a = 1 }', ''].map((keys) => planOf(task(keys) + watch('task = "t"')));
   await expect(checkReload(before, after)).rejects.toThrow('watch in: args must have "a"');

@@ -13,7 +13,7 @@ import { openHost } from '../../client/host/local-host.js';
 import { type JobOptions, jobName, submitter, timeoutOf } from '../../client/jobs/job-options.js';
 import { nextAttributes } from '../../client/state-dir/status-file.js';
 import { fillIn, findPreset, presetOrder } from '../../config/presets.js';
-import { asKey, taskArgsOf, watchFaults } from '../../config/watch-settings.js';
+import { asKey, misspeltKeyFaults, taskArgsOf, watchFaults } from '../../config/watch-settings.js';
 import { ffmpegWords } from '../../core/ffmpeg-words.js';
 import { fieldsOf, listOf } from '../../core/json-fields.js';
 import { ExitCode, usage } from '../../exit-codes.js';
@@ -143,6 +143,9 @@ function taskFeed(task: string, options: WatchOptions): Feed {
         if (isUnknown && options.attached !== true) throw usage(warning ?? '');
         if (warning !== undefined) printNotice(`warning: ${warning}`);
         requireArguments(task, facts, args, `${named('args')}: `);
+        const { placeholders = [], defaulted = [] } = facts;
+        const misspelt = firstFault(misspeltKeyFaults(options, { placeholders, defaulted }), named);
+        if (misspelt !== undefined) throw usage(misspelt);
         await requireDemands(client, { task, uses: options.uses }, facts.demands, {}, addUses);
         warnOfOtherValues(facts);
         isFirst = false;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isMisspelling } from './unused-keys.js';
+import { isMisspelling } from './misspelt-keys.js';
 
 test.each([
   ['sead', 'seed'],
