@@ -4,7 +4,9 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { readEnvelope } from '../envelope.js';
 import { JSON_LIMITS, JSON_LIMITS_EXTENSION } from '../limits.js';
+import { protocolFault } from '../protocol-faults.js';
 import { EMPTY_NAME, hashed } from './names.js';
 import { checkJson } from './scanner.js';
 import { MalformedJson } from './tokens.js';
@@ -182,6 +184,24 @@ describe('the scanner', () => {
     }
     for (const number of ['1e309', '-1e999', '1.8e308', '1E+400'])
       expect(verdict(number), number).toBe('number_out_of_range');
+  });
+
+  it('judges the special characters of a string and their neighbours in a long text as in a short one', () => {
+    const blanks = ' '.repeat(65_536);
+    for (const character of [...'\0\x1f !"#[\\]\x7fä', '\\"', '\\ud800']) {
+      for (const before of ['', 'a', 'aa', 'aaa', 'aaaa']) {
+        for (const text of [`"${before}${character}zzzz"`, `"${before}${character}`])
+          expect(verdict(blanks + text), JSON.stringify(text)).toBe(verdict(text));
+      }
+    }
+  });
+
+  it('notices a byte that is not UTF-8 at each place of a long string', () => {
+    const text = `{"version":1,"type":"t","request_id":"r","data":"${'a'.repeat(65_536)}"}`;
+    for (const at of [100, 101, 102, 103]) {
+      const read = readEnvelope(Buffer.from(text).fill(0xa2, at, at + 1));
+      expect(read).toEqual({ ok: false, fault: protocolFault('bad_utf8') });
+    }
   });
 
   it('survives a depth bomb of any size without recursion', () => {

@@ -12,7 +12,7 @@
 
 import { JSON_LIMITS, type JsonLimits } from '../limits.js';
 import { decodeString, EMPTY_NAME, grown, hashed, hashOfEscaped, JsonNames } from './names.js';
-import { escapeEnd, isOutOfRange, MalformedJson, numberEnd } from './tokens.js';
+import { escapeEnd, isOutOfRange, MalformedJson, numberEnd, plainEnd } from './tokens.js';
 
 /** Which limit a well-formed text exceeds. */
 export type ExcessReason = 'too_deep' | 'too_many_values' | 'key_too_long' | 'number_out_of_range';
@@ -32,6 +32,8 @@ class JsonScanner {
   excess: ExcessReason | undefined;
   private readonly own = new Uint8Array(OWN_BYTES + 1);
   private bytes = this.own;
+  /** A view of `bytes`, only for a text that is too long for `own`. Such a text often has long strings. */
+  private words: DataView | undefined;
   private length = 0;
   private limits: JsonLimits = JSON_LIMITS;
   private values = 0;
@@ -47,6 +49,7 @@ class JsonScanner {
   begin(text: Uint8Array, limits: JsonLimits): void {
     const { length } = text;
     this.bytes = length > OWN_BYTES ? new Uint8Array(length + 1) : this.own;
+    this.words = length > OWN_BYTES ? new DataView(this.bytes.buffer) : undefined;
     this.bytes.set(text);
     this.bytes[length] = 0;
     this.length = length;
@@ -61,6 +64,7 @@ class JsonScanner {
   /** Releases the last text, so that it can be collected. */
   end(): void {
     this.bytes = this.own;
+    this.words = undefined;
     this.names.begin(this.own);
   }
 
@@ -224,6 +228,7 @@ class JsonScanner {
   private string(i: number): number {
     const { bytes } = this;
     let seen = 0;
+    if (this.words !== undefined) i = plainEnd(this.words, i, this.length);
     for (;;) {
       let c = bytes[i] as number;
       while (c !== QUOTE && c !== BACKSLASH && c >= 32) {

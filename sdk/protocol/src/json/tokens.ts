@@ -41,6 +41,20 @@ export function escapeEnd(bytes: Uint8Array, i: number, end: number): number {
   throw new MalformedJson(i + 1 >= end ? 'unexpected_end' : 'bad_escape', i);
 }
 
+/**
+ * Skips a string's content from `i` on, four bytes at a time. It stops at the first four with a quote, a backslash, a
+ * control character or a byte beyond ASCII, or when fewer than four are left before `end`.
+ */
+export function plainEnd(words: DataView, i: number, end: number): number {
+  for (; i + 4 <= end; i += 4) {
+    const word = words.getInt32(i, true);
+    // A subtraction sets the highest bit of a byte that is smaller than what it subtracts.
+    const borrows = (word - 0x20202020) | ((word ^ 0x22222222) - 0x01010101) | ((word ^ 0x5c5c5c5c) - 0x01010101);
+    if (((word | borrows) & 0x80808080) !== 0) break;
+  }
+  return i;
+}
+
 function hex4(bytes: Uint8Array, i: number, end: number): number {
   let unit = 0;
   for (let at = i; at < i + 4; at += 1) {
