@@ -67,13 +67,14 @@ function ofQueueRow({ task, jobType, waiting, unservedWhy }: TaskQueueRow): Sear
 }
 
 function ofRunner(machine: Machine): Searched {
-  const { key, name, orgId, labels, version, causes, tasks } = machine;
+  const { key, name, orgId, labels, version, ffmpegVersion, causes, tasks } = machine;
   const quarantines = [machine, ...tasks].flatMap(({ quarantine }) => quarantine ?? []);
   return {
     texts: [
       name,
       orgId ?? 'pool',
       version,
+      ffmpegVersion && ffmpegVersion !== 'none' ? `ffmpeg ${ffmpegVersion}` : null,
       runnerStateOf(machine),
       ...labels,
       ...tasks.map((task) => task.name),

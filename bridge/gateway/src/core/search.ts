@@ -37,5 +37,8 @@ interface Named {
 /** What Find searches in a job's row. `shown` has the texts of the columns that follow the job's name. */
 export function searchedOfJob(id: string, job: Named, shown: Searched['texts']): Searched {
   const { name, executionId, task, jobType, sender } = job;
-  return { texts: [name ?? executionId, task ?? jobType, sender, ...shown], ids: [id, executionId] };
+  return {
+    texts: [name ?? executionId, task ?? jobType, sender && `from ${sender}`, ...shown],
+    ids: [id, executionId],
+  };
 }

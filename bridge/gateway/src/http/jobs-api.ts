@@ -29,7 +29,7 @@ import type { DetailedJob, Job } from '../store/rows.js';
 import { bad } from './body-fields.js';
 import { type HttpAnswer, type HttpRequest, json } from './http-answer.js';
 
-interface JobsParts extends Context {
+export interface JobsParts extends Context {
   readonly fleet: FleetWatch;
   readonly runners: Runners;
 }
@@ -66,13 +66,8 @@ export async function listJobs(
   if (!Number.isSafeInteger(before) || before < 1) throw bad('cursor must be the "next" of an earlier page');
   const { jobs, next } = await parts.store.history.page({ ...filter, senderId }, before, limit);
   const sequels = await sequelsOf(parts, jobs);
-  const reasons = new Map<string, Waiting | null>();
-  const summaries: JobSummary[] = [];
-  for (const job of jobs) {
-    const alike = `${job.state} ${job.lane} ${job.maxOutputBytes}`;
-    if (!reasons.has(alike)) reasons.set(alike, await waitingOf(parts, job));
-    summaries.push(summaryOf(job, reasons.get(alike) ?? null, sequels.get(job.id) ?? NO_SEQUEL));
-  }
+  const waits = await waitsOf(parts, jobs);
+  const summaries = jobs.map((job) => summaryOf(job, waits.get(job.id) ?? null, sequels.get(job.id) ?? NO_SEQUEL));
   return json(200, { jobs: summaries, next: next === undefined ? null : String(next) } satisfies JobPage);
 }
 
@@ -143,6 +138,18 @@ function summaryOf(job: ListedJob, waiting: Waiting | null, sequel: Sequel): Job
     waiting,
     ...sequel,
   };
+}
+
+/** Returns why each queued job waits, by job id. */
+export async function waitsOf(parts: JobsParts, jobs: readonly ListedJob[]): Promise<Map<string, Waiting | null>> {
+  const reasons = new Map<string, Waiting | null>();
+  const waits = new Map<string, Waiting | null>();
+  for (const job of jobs.filter(({ state }) => state === 'Queued')) {
+    const alike = `${job.lane} ${job.maxOutputBytes}`;
+    if (!reasons.has(alike)) reasons.set(alike, await waitingOf(parts, job));
+    waits.set(job.id, reasons.get(alike) ?? null);
+  }
+  return waits;
 }
 
 async function waitingOf(

@@ -120,7 +120,7 @@ export function pageOf(parts: PageParts, token: string): Mount {
     const search = new URLSearchParams(query);
     if (path === '/page/session') return writeAnswer(response, json(200, {}));
     if (path === '/page/events') return watch(request, response, search);
-    const filter = jobFilterOf(search);
+    const filter = jobFilterOf(parts, search);
     if (path === `${API}/jobs`) writeAnswer(response, await listJobs(parts, search, undefined, filter));
     else writeAnswer(response, json(200, await parts.store.history.total(filter)));
   };

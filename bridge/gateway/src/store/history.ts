@@ -20,8 +20,8 @@ export interface JobFilter extends Readonly<Partial<Record<(typeof EXACT)[number
   readonly withoutHandedBack?: boolean;
   /** A text to search for in the name, ids, job type, task, runner or error, ignoring case. */
   readonly find: string | undefined;
-  /** A further condition, which is applied to the rows that a page examines. */
-  readonly keeps?: (job: ListedJob) => boolean;
+  /** A further condition. It gets the rows that a page has found, and returns those to keep. */
+  readonly narrow?: (jobs: ListedJob[]) => Promise<ListedJob[]>;
 }
 
 export type ListedJob = Pick<
@@ -93,7 +93,8 @@ export class HistoryTable {
       { before, after: -before, count, key: key ?? null },
     ]);
     const rows = found.map((row) => withTask<ListedJob>(row)).sort((a, b) => b.seq - a.seq);
-    const matching = rows.filter((row) => matches(row, filter));
+    const candidates = rows.filter((row) => matches(row, filter));
+    const matching = (await filter.narrow?.(candidates)) ?? candidates;
     const jobs = matching.slice(0, limit);
     if (matching.length > limit) return { jobs, next: jobs.at(-1)?.seq };
     return { jobs, next: rows.length === count ? rows.at(-1)?.seq : undefined };
@@ -143,7 +144,7 @@ function planOf(filter: JobFilter): { conditions: string[]; key: string | undefi
       const failed = state === 'Failed' && filter.withoutHandedBack === true ? ` AND ${NOT_HANDED_BACK}` : '';
       return keyed.map((key) => `${index}state = '${state}'${key}${failed}`);
     });
-  const isSearch = filter.find !== undefined || filter.keeps !== undefined;
+  const isSearch = filter.find !== undefined || filter.narrow !== undefined;
   const isComplete = !isSearch && EXACT.every((name) => name === field || filter[name] === undefined);
   return { conditions, key: field === undefined ? undefined : filter[field], isComplete };
 }
@@ -151,7 +152,6 @@ function planOf(filter: JobFilter): { conditions: string[]; key: string | undefi
 function matches(job: ListedJob, filter: JobFilter): boolean {
   const named = filter.name === job.nameForRunners ? { ...job, name: job.nameForRunners } : job;
   if (EXACT.some((name) => filter[name] !== undefined && filter[name] !== named[name])) return false;
-  if (filter.keeps?.(job) === false) return false;
   if (filter.find === undefined) return true;
   const { code, message } = JSON.parse(job.failure ?? '{}') as { code?: string; message?: string };
   const texts = [
