@@ -14,7 +14,7 @@ export function readOutput(core: Core, peer: Peer, request: RequestOf<'read_outp
   const job = keptJob(core, peer, request, request.job_id);
   if (job === null) return;
   if (job.definition.sessionId !== null) {
-    const text = 'gateway jobs and other sessions keep no output, which could hold presigned URLs';
+    const text = 'jobs of sessions keep no output, which could hold presigned URLs';
     return refuse(core, peer, request, 'output_rejected', text, ',"reason":"session"');
   }
   const { request_id: requestId, cursor } = request;
