@@ -46,6 +46,7 @@ export async function serve(options: Options, log: Logger): Promise<void> {
     onEvent: (event, fields) => log.debug({ event, ...fields }),
   });
   let running: AbortController | undefined;
+  let isPreparing = false;
 
   const measure = async (host: ReadyHost, args: JsonObject, given: TaskContext): Promise<BenchmarkResult> => {
     running = new AbortController();
@@ -58,6 +59,16 @@ export async function serve(options: Options, log: Logger): Promise<void> {
       // End the endless grace period of a stop, or the outcome would wait that long for a broker that is gone.
       if (executor.state === 'stopping')
         setTimeout(() => void executor.stop({ graceMs: 0 }), STOP_GRACE_MS + WITHDRAWAL_NOTICE_MS).unref();
+    }
+  };
+
+  const prepareAhead = async (host: ReadyHost, args: JsonObject, context: TaskContext): Promise<BenchmarkResult> => {
+    isPreparing = true;
+    try {
+      await prepare(args, host, options, context);
+      return { iterations: [] };
+    } finally {
+      isPreparing = false;
     }
   };
 
@@ -77,9 +88,7 @@ export async function serve(options: Options, log: Logger): Promise<void> {
       executor.removeTask(EXECUTOR_FAULT_TASK);
       executor.setTask(PREPARE_TASK, {
         idempotent: true,
-        handler: handlerOf(log, watch, (args, context) =>
-          prepare(args, host, options, context).then(() => ({ iterations: [] })),
-        ),
+        handler: handlerOf(log, watch, (args, context) => prepareAhead(host, args, context)),
       });
       executor.setTask(BENCHMARK_TASK, {
         // With `outlivesExecutor`, the broker keeps the host reserved after this executor crashes, until the task is
@@ -105,7 +114,9 @@ export async function serve(options: Options, log: Logger): Promise<void> {
     setTimeout(interrupt, executor.state === 'stopping' ? 0 : STOP_GRACE_MS).unref();
     // An outcome that is being held back needs a grace period, or the SDK would report its job as interrupted.
     const noticeMs = watch.hasFault ? 2 * WITHDRAWAL_NOTICE_MS : 0;
-    void executor.stop({ graceMs: running === undefined ? noticeMs : ENDLESS_MS });
+    // A finished benchmark's result may still wait for the broker. A preparation is simply repeated.
+    const resultMs = isPreparing || executor.state === 'stopping' ? 0 : STOP_GRACE_MS;
+    void executor.stop({ graceMs: running === undefined ? Math.max(noticeMs, resultMs) : ENDLESS_MS });
   });
   const closed = new AbortController();
   const watch = new HostWatch(options, log, offer, closed.signal);
