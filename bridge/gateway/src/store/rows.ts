@@ -121,13 +121,13 @@ const camels = new Map<string, string>();
 /** Converts a row's column names to camel case. */
 export function fromRow<T>(row: Row): T {
   const made: Record<string, unknown> = {};
-  for (const [column, value] of Object.entries(row)) {
+  for (const column of Object.keys(row)) {
     let name = camels.get(column);
     if (name === undefined) {
       name = column.replace(/_(\w)/g, (_all, letter: string) => letter.toUpperCase());
       camels.set(column, name);
     }
-    made[name] = value;
+    made[name] = row[column];
   }
   return made as T;
 }
@@ -142,9 +142,12 @@ export function laneFromRow<T extends Lane>({ needs, ...row }: Row): T {
  */
 export const LANE_NEEDS = '(SELECT needs FROM lanes WHERE lanes.id = lane) AS needs';
 
-/** Converts a job's row like {@link fromRow}, and replaces its {@link LANE_NEEDS} column with the task's name. */
-export function withTask<T>({ needs, ...row }: Row): T {
-  return fromRow({ ...row, task: typeof needs === 'string' ? taskOf({ needs: JSON.parse(needs) }) : null });
+/** Converts a job's row like {@link fromRow}, and adds the task's name from its {@link LANE_NEEDS} column. */
+export function withTask<T>(row: Row): T {
+  // A search converts every row that it examines, so the row is copied only once.
+  const job = fromRow<{ needs: unknown; task: string | null }>(row);
+  job.task = typeof job.needs === 'string' ? taskOf({ needs: JSON.parse(job.needs) }) : null;
+  return job as T;
 }
 
 /** The SQL for the name under which the gateway lists a job. */
