@@ -17,6 +17,15 @@ export function nameMarkOf(path: string | Buffer): string {
   return `@${hash('sha256', path, 'base64url').slice(0, 12)}`;
 }
 
+/**
+ * Returns what is known after a job whose writes were not recorded, as when it was cancelled. A changed result may be
+ * that job's remains. Its copy is then lasting, because as an edited one it would push out a correction.
+ */
+export function afterUnrecordedJob(known: KnownResults): KnownResults {
+  const names = known.results.filter((mark) => mark.startsWith('@'));
+  return names.length === 0 ? known : { ...known, inherited: [...new Set([...(known.inherited ?? []), ...names])] };
+}
+
 /** Returns a function that tells whose the file at an absolute path is. */
 export function originRule(
   { results, inherited, madeDuring }: KnownResults,
@@ -26,7 +35,7 @@ export function originRule(
   const isDuring = (ms: bigint): boolean => madeDuring !== undefined && madeDuring.from <= ms && ms <= madeDuring.to;
   return (path, stats) => {
     const [mark, name] = [markOf(stats), nameMarkOf(path)];
-    if (left.has(mark) || left.has(name)) return 'inherited';
+    if (left.has(mark) || (left.has(name) && !own.has(mark))) return 'inherited';
     const mayBeNew = !foreign.has(mark);
     // A tool such as `cp -p` gives a new file an old modification time.
     const isUnedited = own.has(mark) || (mayBeNew && (isDuring(stats.mtimeMs) || isDuring(stats.ctimeMs)));

@@ -17,7 +17,7 @@ import type { ResultPlace } from '../kept/task-results.js';
 export interface KnownResults {
   /** The contents and, since 0.17.0, the names of the files that the watch's jobs have made. */
   readonly results: readonly string[];
-  /** Those of `results` whose input has left. */
+  /** Those of `results` whose input has left, and the names under which an unrecorded job may have written. */
   readonly inherited?: readonly string[] | undefined;
   /**
    * Set if the output folder was too large to list after the last job. A file that was last written within this time, in

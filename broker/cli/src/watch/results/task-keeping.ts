@@ -13,6 +13,7 @@ import { keptParentOf } from '@reelhost/daemon/fs/kept-folder';
 import { stateDirOf } from '@reelhost/daemon/host/state-dir';
 import { JobCopies } from '@reelhost/daemon/kept/job-copies';
 import { fewNames, keptResultsText } from '@reelhost/daemon/kept/kept-copies';
+import { afterUnrecordedJob } from '@reelhost/daemon/kept/origins';
 import { sweepSpares } from '@reelhost/daemon/kept/spare-copies';
 import { copyBeforeJob } from '@reelhost/daemon/kept/task-copies';
 import { copiesOf, settleCopies } from '@reelhost/daemon/kept/task-settling';
@@ -86,7 +87,7 @@ export class TaskKeeping {
     const report = job.readReport();
     if (report !== undefined) this.#report(memo.name, job, report, order);
     const known = report?.known ?? this.#knownWithoutReport(memo, order);
-    const { results, inherited, madeDuring } = known;
+    const { results, inherited, madeDuring } = report?.before === undefined ? known : afterUnrecordedJob(known);
     return {
       memo: { ...memo, results, inherited, madeDuring },
       ...(report?.inputCopy && { inputCopy: report.inputCopy }),
