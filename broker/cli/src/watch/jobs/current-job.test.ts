@@ -2,9 +2,11 @@
  * One row for each rule of `takeOver`. The version `old` has the name's last record, and `new` is the file as it is now.
  * The state files are real. A table answers for the broker, because the rules depend on the exact times of its jobs.
  */
+
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileMark, jobFile, openOrders } from '@reelhost/daemon/encodes/local-run';
+import { nameMarkOf } from '@reelhost/daemon/kept/origins';
 import { BrokerError } from '@reelhost/sdk';
 import { expect, it } from 'vitest';
 import { dir } from '../../../tests/host.js';
@@ -163,7 +165,7 @@ it("takes the fingerprints from a job's result if its executor has recorded none
   const path = join(dir, 'result');
   writeFileSync(path, 'x');
   const { results } = await takeOver({ last: FAILED, outputs: [{ path, bytes: 1 }] });
-  expect(results).toEqual(['known', fileMark(path)]);
+  expect(results).toEqual(['known', fileMark(path), nameMarkOf(path)]);
 });
 
 it('begins no job while the state cannot be read', async () => {
