@@ -20,6 +20,8 @@ export interface PartPlan {
   readonly stopWithinMs: number;
   /** An executor's `stop_sec`. */
   readonly stopSec?: number;
+  /** Set if an executor's `env` has a `PATH`. */
+  readonly hasOwnPath?: boolean;
   /** A task's `stop_signal`. */
   readonly stopSignal?: string;
   /** The `max_memory_gib` of an `[[executor]]`. */

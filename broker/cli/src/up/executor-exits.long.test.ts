@@ -43,6 +43,16 @@ test('a waiting submit says that an executor keeps failing, and whether the host
   expect((await same.ended).err).not.toContain('PATH');
 });
 
+test("a waiting submit says nothing of the host's PATH if the executor has its own", async ({ owner }) => {
+  owner.configure(`[[executor]]\nname = "upper"\ncommand = ["sh", "-c", "exit 1"]\nenv = { PATH = "/usr/bin:/bin" }
+[restart]\nmax_pause_ms = 1000\nmax_deaths = 1000`);
+  await owner.ok('submit', '--', 'true');
+  const other = owner.spawn('sh', '-c', 'PATH=$PWD/.venv/bin:$PATH exec reelhost submit upper {} --wait');
+  await other.says('executor upper keeps failing');
+  other.child.kill('SIGINT');
+  expect((await other.ended).err).not.toContain('PATH');
+});
+
 describe.runIf(requires('python'))('a model under up', () => {
   test('that fails to load is reported as a problem until it connects, and a waiting command learns why', async ({
     owner,

@@ -74,7 +74,8 @@ export function executorCrashes(stateDir: string, task: string, firstExits = new
     const hasFailedAgain = part.phase !== 'failed' && firstExits.get(part.name) !== exitedAt;
     return `${crashText(part, hasFailedAgain)} (see: reelhost logs)`;
   });
-  if (down.every(({ builtIn }) => builtIn === true) || !hasOtherPath(up)) return lines;
+  if (down.every(({ builtIn, hasOwnPath }) => builtIn === true || hasOwnPath === true) || !hasOtherPath(up))
+    return lines;
   const fix = up.config === LOCAL_HOST ? 'stop the host first: reelhost stop --wait' : 'start the host with it';
   return [...lines, `the host has another PATH than this shell; to use yours, ${fix}`];
 }

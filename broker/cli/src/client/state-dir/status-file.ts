@@ -27,6 +27,8 @@ export interface UpPartStatus {
   readonly stopSec?: number | undefined;
   /** A task's `stop_signal`, if it has one. */
   readonly stopSignal?: string | undefined;
+  /** Set if an executor's `env` has a `PATH`. */
+  readonly hasOwnPath?: boolean | undefined;
   /** Set for an executor with `resident = true`. */
   readonly resident?: boolean;
   /** Set for an executor that is part of reelhost. */
@@ -197,7 +199,7 @@ export function signalUp(up: UpStatus, signal: NodeJS.Signals): void {
 
 /** Converts the supervisor's view of a component to its entry in the status file. */
 export function describePart(part: PartView): Omit<UpPartStatus, 'lastError'> {
-  const { name, executor, folder, definedIn, variables, stopSec, stopSignal, state } = part;
+  const { name, executor, folder, definedIn, variables, stopSec, stopSignal, hasOwnPath, state } = part;
   const pid = state.phase === 'running' || state.phase === 'stopping' ? state.pid : null;
   return {
     name,
@@ -207,6 +209,7 @@ export function describePart(part: PartView): Omit<UpPartStatus, 'lastError'> {
     variables,
     stopSec,
     stopSignal,
+    hasOwnPath,
     phase: state.phase,
     since: state.since,
     pid,

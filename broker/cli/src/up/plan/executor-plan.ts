@@ -348,7 +348,16 @@ function planProcess(
   { config, env }: Host,
 ): Pick<
   PartPlan,
-  'kind' | 'env' | 'stopWithinMs' | 'stopSec' | 'vital' | 'executor' | 'rules' | 'variables' | 'definedIn'
+  | 'kind'
+  | 'env'
+  | 'stopWithinMs'
+  | 'stopSec'
+  | 'vital'
+  | 'executor'
+  | 'rules'
+  | 'variables'
+  | 'definedIn'
+  | 'hasOwnPath'
 > {
   const socket = socketOf(executor, config);
   const keep = (name: string): boolean => isForExecutors(name) || block.pass_env.includes(name);
@@ -358,6 +367,7 @@ function planProcess(
   }));
   return {
     ...(variables.length > 0 && { variables }),
+    ...(Object.hasOwn(block.env, 'PATH') && { hasOwnPath: true }),
     ...(block.definedIn !== undefined && { definedIn: block.definedIn }),
     kind: 'executor',
     executor,
