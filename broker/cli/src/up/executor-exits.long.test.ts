@@ -1,4 +1,5 @@
 /** What the host says and does when an executor of your own exits, with real processes. */
+import { symlinkSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { requires } from '@reelhost/fixtures/harness';
 import { describe, expect } from 'vitest';
@@ -7,13 +8,14 @@ import { eventually, type Owner, python, test } from '../../tests/owner.js';
 const MODEL = python('model').replace('stt.py', 'model.py');
 const COMPILE = 'reelbolt.video.compile.v1';
 
-/** An executor that serves every op, and a task that forgets an `await`. */
+/** An executor that serves every op, a plain task, and a task that forgets an `await`. */
 function general(owner: Owner): string {
   owner.write(
     'general.mjs',
     `import { createExecutor } from ${JSON.stringify(createRequire(import.meta.url).resolve('@reelhost/sdk'))};
 const tasks = {
   '${COMPILE}': { sessions: 'host', handler: () => ({ by: 'general' }) },
+  hello: { handler: () => 'hello' },
   forget: { sessions: 'host', handler: () => new Promise(() => void Promise.reject(new Error('not awaited'))) },
 };
 await createExecutor({ tasks }).run();`,
@@ -51,6 +53,15 @@ test("a waiting submit says nothing of the host's PATH if the executor has its o
   await other.says('executor upper keeps failing');
   other.child.kill('SIGINT');
   expect((await other.ended).err).not.toContain('PATH');
+});
+
+test('a waiting submit says how to start an executor whose program was missing', async ({ owner }) => {
+  owner.configure(general(owner).replace(process.execPath, `${owner.dir}/late-node`));
+  const waiter = owner.start('submit', 'hello', '{}', '--wait');
+  await waiter.says('ENOENT; fix the cause (see: reelhost logs), then: reelhost restart general');
+  symlinkSync(process.execPath, `${owner.dir}/late-node`);
+  await owner.ok('restart', 'general');
+  expect(await waiter.ended).toMatchObject({ code: 0, out: expect.stringContaining('hello') });
 });
 
 describe.runIf(requires('python'))('a model under up', () => {

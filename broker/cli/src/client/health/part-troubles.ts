@@ -24,11 +24,7 @@ export function upTroubles(up: UpStatus, broker: BrokerStatus): Trouble[] {
   const loading = unconnected(up, broker);
   return up.parts.flatMap((part): Trouble[] => {
     const { name, executor, phase, lastExit, startsAt, since } = part;
-    if (phase === 'failed') {
-      const then = isTriedAgain(part) ? '; it is tried again by itself, or at once with' : ', then';
-      const fix = `fix the cause (see: reelhost logs)${then}: reelhost restart ${shellWord(executor ?? name)}`;
-      return [{ code: 'part_given_up', message: crashText(part), fix }];
-    }
+    if (phase === 'failed') return [{ code: 'part_given_up', message: crashText(part), fix: restartAdvice(part) }];
     if (part.crashed === true && loading.includes(part)) {
       const fix = `started again ${formatDuration(Math.max(0, Date.now() - since))} ago; see: reelhost logs`;
       return [{ code: 'part_restarting', message: crashText(part), fix }];
@@ -69,9 +65,10 @@ export function executorCrashes(stateDir: string, task: string, firstExits = new
   if (up === null || !isUpAlive(up)) return [];
   const down = possibleServers(up.parts, task).filter(({ crashed, phase }) => crashed === true || phase === 'failed');
   const lines = down.map((part) => {
+    if (part.phase === 'failed') return `${crashText(part)}; ${restartAdvice(part)}`;
     const exitedAt = part.lastExit?.at ?? 0;
     if (!firstExits.has(part.name)) firstExits.set(part.name, exitedAt);
-    const hasFailedAgain = part.phase !== 'failed' && firstExits.get(part.name) !== exitedAt;
+    const hasFailedAgain = firstExits.get(part.name) !== exitedAt;
     return `${crashText(part, hasFailedAgain)} (see: reelhost logs)`;
   });
   if (down.every(({ builtIn, hasOwnPath }) => builtIn === true || hasOwnPath === true) || !hasOtherPath(up))
@@ -82,6 +79,12 @@ export function executorCrashes(stateDir: string, task: string, firstExits = new
 
 function isTriedAgain({ phase, startsAt }: UpPartStatus): boolean {
   return phase === 'failed' && typeof startsAt === 'number';
+}
+
+/** Says how to bring back a component that the host has given up. */
+function restartAdvice(part: UpPartStatus): string {
+  const then = isTriedAgain(part) ? '; it is tried again by itself, or at once with' : ', then';
+  return `fix the cause (see: reelhost logs)${then}: reelhost restart ${shellWord(part.executor ?? part.name)}`;
 }
 
 function crashText(part: UpPartStatus, hasFailedAgain = false): string {
