@@ -169,8 +169,9 @@ export async function lookUpTask(client: BrokerClient, task: string, awaitsAny =
     const isLoading = absent.length > 0;
     if (isLoading) listensSince ??= await inspect(client, 'stats').then(({ data }) => Date.now() - data.uptime_ms);
     repliesMs = Math.min(repliesMs + Date.now() - sentAt, MAX_LATE_REPLIES_MS);
-    const isNew = ({ since, restarts }: UpPartStatus): boolean =>
+    const isNew = ({ since, restarts, phase }: UpPartStatus): boolean =>
       restarts === 0 &&
+      phase !== 'failed' &&
       Date.now() - repliesMs < Math.min(Math.max(since, listensSince ?? 0), askedAt) + REGISTER_WITHIN_MS;
     if (absent.some(isNew) && (awaitsAny || own.length > 0)) continue;
     const declared = all.flatMap(({ name }) => /^task (.+)/.exec(name)?.[1] ?? []);
