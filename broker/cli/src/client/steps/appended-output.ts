@@ -14,7 +14,8 @@ const CHUNK_BYTES = 1 << 20;
 
 /** Returns a field of the kernel's description of standard output, as text. */
 export function stdoutField(name: 'pos' | 'flags'): string {
-  return new RegExp(`^${name}:\\s*(\\d+)`, 'm').exec(readFileSync('/proc/self/fdinfo/1', 'utf8'))?.[1] ?? '0';
+  const fields = readFileSync('/proc/self/fdinfo/1', 'utf8').matchAll(/^(pos|flags):\t(\d+)/gm);
+  return [...fields].find((field) => field[1] === name)?.[2] ?? '0';
 }
 
 export class AppendedOutput {
