@@ -19,7 +19,7 @@ import { isScript, type Launch, shimVariables, type Tool, unwrap } from './wrapp
 
 /** The oldest release that is accepted when it is merely found on PATH. */
 export const OLDEST = { major: 4, minor: 4 };
-/** The default time limit of a probe. A program that takes longer to print its version counts as unusable. */
+/** The default time limit of a probe. A wrapper that takes longer to print a version counts as unusable. */
 export const PROBE_TIMEOUT_MS = 10_000;
 const PROBE_ENVIRONMENT = { PATH: '/usr/bin:/bin', LANG: 'C.UTF-8' };
 const PROBE_OUTPUT_BYTES = 1 << 20;
@@ -231,7 +231,7 @@ async function versionBanner(
   tool: Tool,
   { program, argv, variables }: Launch,
   search: ProgramSearch,
-  timeoutMs: number = PROBE_TIMEOUT_MS,
+  timeoutMs: number = SLOW_PROBE_TIMEOUT_MS,
 ): Promise<string> {
   let reason = '';
   const ask = async (): Promise<string | undefined> => {
