@@ -13,6 +13,7 @@ import { removeTree } from '@reelhost/daemon/fs/folder-tree';
 import { claimPrivateFolder, hasSpace } from '@reelhost/daemon/fs/temporary-folder';
 import { type ExecutorFault, sandboxStrength } from '@reelhost/daemon/host/executor-fault';
 import { openScratch } from '@reelhost/session-ops/process/scratch';
+import { FONT_FOLDER } from './font-folder.js';
 import { sandboxAdvice } from './probe/advice.js';
 import { askFfmpeg } from './probe/capabilities.js';
 import { ProgramsMissing } from './probe/programs.js';
@@ -112,7 +113,11 @@ export class ToolchainWatch {
     clearTimeout(this.#timer);
     if (this.#isClosed) return;
     const timer = setTimeout(async () => {
-      const isSkipped = (await this.listener.isHostTaken()) || this.#isClosed;
+      // While npm replaces the installation, the sandbox lacks its fonts. That is no fault, because jobs wait for them.
+      const isSkipped =
+        (await this.listener.isHostTaken()) ||
+        this.#isClosed ||
+        (this.#fault === undefined && !existsSync(FONT_FOLDER));
       const fault = isSkipped ? this.#fault : await this.check();
       // Schedule the next check, unless a new fault has already set another timer.
       if (this.#timer !== timer) return;
