@@ -11,7 +11,12 @@ import { labelOf, pausesExecutor } from '@reelhost/daemon/pauses/pause-target';
 import { readGate, readGuest, type WorkGate } from '@reelhost/daemon/pauses/work-gate';
 import { isProcessAlive } from '@reelhost/daemon/platform/processes';
 import { serviceStart } from '../client/caller/own-service.js';
-import { type BrokerStatus, readBrokerStatus } from '../client/health/broker-status.js';
+import {
+  ANSWER_WITHIN_MS,
+  type BrokerStatus,
+  readBrokerStatus,
+  STUCK_AFTER_MS,
+} from '../client/health/broker-status.js';
 import { restartAdvice } from '../client/health/ffmpeg-probing.js';
 import { outagesOf, outageWarning } from '../client/health/gateway-outages.js';
 import { versionWarnings } from '../client/health/host-version.js';
@@ -80,16 +85,26 @@ type Up = HostStatus['up'];
 /** The status warns once the journal's write-ahead log has reached this share of its size limit. */
 const WAL_WARNING_SHARE = 1 / 4;
 
-/**
- * Reads the status from all sources. A missing component causes no exception.
- * @param gpusWithinMs makes the broker query the cards, and says how long to wait for that
- */
-export async function readHostStatus(options: PathOptions, gpusWithinMs?: number): Promise<HostStatus> {
+export interface StatusLimits {
+  /** How long to wait for the broker's connection and for each reply. */
+  readonly withinMs?: number;
+  /** Makes the broker query the cards, and says how long to wait for that. */
+  readonly gpusWithinMs?: number;
+}
+
+/** The limits of a view that reads the status every second. */
+export const LIVE_VIEW: StatusLimits = { withinMs: ANSWER_WITHIN_MS, gpusWithinMs: 0 };
+
+/** Reads the status from all sources. A missing component causes no exception. */
+export async function readHostStatus(
+  options: PathOptions,
+  { withinMs = STUCK_AFTER_MS, gpusWithinMs }: StatusLimits = {},
+): Promise<HostStatus> {
   const { socket, publicSocket } = runningHost(options);
   const [answer, sharing, located] = await Promise.all([
-    readBrokerStatus(socket),
-    readSharing(socket, gpusWithinMs),
-    locateHost(options),
+    readBrokerStatus(socket, withinMs),
+    readSharing(socket, withinMs, gpusWithinMs),
+    locateHost(options, withinMs),
   ]);
   const isAbsent = answer.code === 'broker_not_running' && socket !== publicSocket;
   const broker = isAbsent ? { ...answer, reason: `this host does not listen on ${publicSocket}` } : answer;

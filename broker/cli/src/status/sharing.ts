@@ -46,8 +46,8 @@ const NOTHING: Sharing = {
  * Reads resources and schedules from the broker. Returns empty lists on any error.
  * @param gpusWithinMs makes the broker query the cards, and says how long to wait for that
  */
-export function readSharing(socket: string, gpusWithinMs?: number): Promise<Sharing> {
-  return askBroker(socket, ANSWER_WITHIN_MS, async (client) => {
+export function readSharing(socket: string, withinMs: number, gpusWithinMs?: number): Promise<Sharing> {
+  return askBroker(socket, withinMs, async (client) => {
     const [{ data }, all] = await Promise.all([inspect(client, 'resources'), readSchedules(client)]);
     const schedules = all.flatMap(({ id, task, nextAt }) => (nextAt ? [{ id, task, nextAt: Date.parse(nextAt) }] : []));
     const isRefreshed = data.gpus?.found === true && gpusWithinMs !== undefined;

@@ -121,6 +121,28 @@ describe('a socket that does not lead to a broker of ours', () => {
   });
 });
 
+describe('a broker that is silent', () => {
+  async function freezeBroker(): Promise<number> {
+    const up = await startHost('[resources]\nlicence = 1\n');
+    const pid = Number((await up.event('up.part_started', { part: 'broker' })).pid);
+    process.kill(pid, 'SIGSTOP');
+    return pid;
+  }
+
+  it('for two seconds, as on a busy machine, is healthy and shown whole', async () => {
+    const pid = await freezeBroker();
+    children.push(spawn('sh', ['-c', 'sleep 2; kill -CONT "$0"', String(pid)]));
+    expect(look()).toMatchObject({ state: 'healthy', resources: [{ name: 'licence' }] });
+  });
+
+  it('for good is stuck', async () => {
+    const pid = await freezeBroker();
+    const { code, out } = reelhost('health', '--live', '--json', '--state-dir', 'state');
+    process.kill(pid, 'SIGCONT');
+    expect({ code, codes: codes(JSON.parse(out).troubles) }).toEqual({ code: 4, codes: ['broker_stuck'] });
+  });
+});
+
 describe('what the bridge has written', () => {
   const bridge = (fields: object, name = 'bridge'): void =>
     writeFileSync(

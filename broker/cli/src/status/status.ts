@@ -15,7 +15,7 @@ import { count, formatDuration } from '../terminal/amounts.js';
 import { LiveScreen } from '../terminal/live-screen.js';
 import { progressText } from '../terminal/progress-text.js';
 import { type Colors, canRedraw, colorsFor, print, printJson } from '../terminal/terminal.js';
-import { type HostStatus, readHostStatus } from './host-status.js';
+import { type HostStatus, LIVE_VIEW, readHostStatus } from './host-status.js';
 import { jobLines } from './job-lines.js';
 import { modelLines } from './model-relay.js';
 import { describeOffer } from './offers.js';
@@ -34,7 +34,7 @@ export async function status(
 ): Promise<number> {
   const colors = colorsFor(process.stdout, options.color);
   if (options.watch !== true) {
-    const found = await readHostStatus(options, GPUS_WITHIN_MS);
+    const found = await readHostStatus(options, { gpusWithinMs: GPUS_WITHIN_MS });
     if (options.json === true) printJson(found);
     else print(...describe(found, await readEncodeNames(runningHost(found).socket, found), colors));
     return exitCodeOf(found);
@@ -47,7 +47,7 @@ export async function status(
   };
   const screen = canRedraw(process.stdout) && options.json !== true ? new LiveScreen({ quit, input }) : null;
   while (!interrupted.signal.aborted) {
-    const found = await readHostStatus(options, 0);
+    const found = await readHostStatus(options, LIVE_VIEW);
     if (options.json === true) printJson(found, true);
     else if (screen === null) print(summary(found));
     else {

@@ -20,7 +20,7 @@ import { type PathOptions, runningHost } from '../config/paths.js';
 import { fieldsOf, numberOf, textOf } from '../core/json-fields.js';
 import { resultText, stepText } from '../jobs/job-text.js';
 import { type ActiveJob, activeJobs } from '../status/active-jobs.js';
-import { type HostStatus, readHostStatus } from '../status/host-status.js';
+import { type HostStatus, LIVE_VIEW, readHostStatus } from '../status/host-status.js';
 import { waitingCount } from '../status/job-lines.js';
 import { cut, TITLE_CHARS } from '../terminal/table.js';
 import { plain } from '../terminal/terminal.js';
@@ -97,7 +97,7 @@ export class SnapshotReader {
 
   /** Reads a snapshot. It does not throw if the host is down, or goes down during the read. */
   async read(query: SnapshotQuery): Promise<Snapshot> {
-    const host = await readHostStatus(this.places, 0);
+    const host = await readHostStatus(this.places, LIVE_VIEW);
     if (host.broker.answers) {
       if (host.stateDir !== runningHost(this.places).stateDir)
         this.#located = { socket: host.socket, stateDir: host.stateDir };

@@ -11,12 +11,13 @@ import { isUpAlive, readUpStatus } from '../state-dir/status-file.js';
 /**
  * Asks the broker for its state directory and adds it to `options`, unless `--state-dir` is given or no broker answers.
  */
-export async function locateHost<Options extends PathOptions>(options: Options): Promise<Options> {
+export async function locateHost<Options extends PathOptions>(
+  options: Options,
+  withinMs = ANSWER_WITHIN_MS,
+): Promise<Options> {
   if (options.stateDir !== undefined) return options;
   const { socket, publicSocket } = runningHost(options);
-  const stateDir = await askBroker(socket, ANSWER_WITHIN_MS, async ({ terms }) => stateDirOf(terms)).catch(
-    () => undefined,
-  );
+  const stateDir = await askBroker(socket, withinMs, async ({ terms }) => stateDirOf(terms)).catch(() => undefined);
   return stateDir === undefined ? options : { ...options, socket: publicSocket, stateDir };
 }
 
