@@ -41,7 +41,7 @@ import {
 } from '../connect/next-broker.js';
 import { HostTooOld } from '../connect/older-host.js';
 import { connectToSlowBroker } from '../connect/slow-broker.js';
-import { readBrokerStatus } from '../health/broker-status.js';
+import { readBrokerStatus, STUCK_AFTER_MS } from '../health/broker-status.js';
 import { isFfmpeg, isProbing, PROBING_TEXT, PROBING_WITHIN_MS, pollDelayMs } from '../health/ffmpeg-probing.js';
 import { HostLog } from '../state-dir/host-log.js';
 import { pausedExecutorTest } from '../state-dir/named-pauses.js';
@@ -281,9 +281,10 @@ function isFfmpegPaused(stateDir: string): boolean {
   return processes.length > 0 && processes.every(({ executor }) => isPaused(executor));
 }
 
-/** Stops an idle on-demand host. Returns false if an executor is running a job, which must not be interrupted. */
+/** Stops an idle on-demand host. Returns false if an executor may be running a job, which must not be interrupted. */
 async function endIdleHost({ socket, stateDir }: HostPaths): Promise<boolean> {
-  if ((await readBrokerStatus(socket)).executors.some(({ inFlight }) => inFlight > 0)) return false;
+  const { code, executors } = await readBrokerStatus(socket, STUCK_AFTER_MS);
+  if (code === 'broker_stuck' || executors.some(({ inFlight }) => inFlight > 0)) return false;
   await endLocalHost(stateDir);
   return true;
 }
