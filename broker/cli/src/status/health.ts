@@ -10,6 +10,7 @@ import { readHostStatus } from './host-status.js';
 const LIVE = new Set([
   'broker_not_running',
   'broker_stuck',
+  'broker_failed',
   'bridge_not_running',
   'bridge_stuck',
   'bridge_status_unreadable',

@@ -122,17 +122,23 @@ describe('a socket that does not lead to a broker of ours', () => {
 });
 
 describe('a broker that is silent', () => {
-  async function freezeBroker(): Promise<number> {
-    const up = await startHost('[resources]\nlicence = 1\n');
+  async function freezeBroker(more = ''): Promise<number> {
+    const up = await startHost(more);
     const pid = Number((await up.event('up.part_started', { part: 'broker' })).pid);
     process.kill(pid, 'SIGSTOP');
     return pid;
   }
 
   it('for two seconds, as on a busy machine, is healthy and shown whole', async () => {
-    const pid = await freezeBroker();
+    const pid = await freezeBroker('[resources]\nlicence = 1\n');
     children.push(spawn('sh', ['-c', 'sleep 2; kill -CONT "$0"', String(pid)]));
     expect(look()).toMatchObject({ state: 'healthy', resources: [{ name: 'licence' }] });
+  });
+
+  it('until it dies is not live', async () => {
+    const pid = await freezeBroker('[restart]\nfirst_pause_ms = 60000\nmax_pause_ms = 60000\n');
+    children.push(spawn('sh', ['-c', 'sleep 2; kill -KILL "$0"', String(pid)]));
+    expect(reelhost('health', '--live', '--state-dir', 'state').code).toBe(4);
   });
 
   it('for good is stuck', async () => {
