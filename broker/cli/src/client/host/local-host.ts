@@ -283,8 +283,11 @@ function isFfmpegPaused(stateDir: string): boolean {
 
 /** Stops an idle on-demand host. Returns false if an executor may be running a job, which must not be interrupted. */
 async function endIdleHost({ socket, stateDir }: HostPaths): Promise<boolean> {
-  const { code, executors } = await readBrokerStatus(socket, STUCK_AFTER_MS);
-  if (code === 'broker_stuck' || executors.some(({ inFlight }) => inFlight > 0)) return false;
+  const { answers, executors } = await readBrokerStatus(socket, STUCK_AFTER_MS);
+  const up = readUpStatus(stateDir);
+  // Jobs outlast a broker that is slow or restarts, so only an answer shows that none runs.
+  const isUnknown = !answers && up !== null && isUpAlive(up) && !isUpStopping(up);
+  if (isUnknown || executors.some(({ inFlight }) => inFlight > 0)) return false;
   await endLocalHost(stateDir);
   return true;
 }
