@@ -10,7 +10,6 @@ import { readHostStatus } from './host-status.js';
 const LIVE = new Set([
   'broker_not_running',
   'broker_stuck',
-  'broker_failed',
   'bridge_not_running',
   'bridge_stuck',
   'bridge_status_unreadable',
@@ -21,7 +20,9 @@ const LIVE = new Set([
 
 /** Prints the host's health. With `options.live` it checks only whether the daemons answer. */
 export async function health(options: PathOptions & { live?: boolean; json?: boolean }): Promise<number> {
-  const found = await readHostStatus(options);
+  let found = await readHostStatus(options);
+  // A live broker can refuse a request, and one that dies also fails it. Only a second try tells them apart.
+  if (options.live === true && found.broker.code === 'broker_failed') found = await readHostStatus(options);
   const troubles = options.live === true ? found.troubles.filter(({ code }) => LIVE.has(code)) : found.troubles;
   const code =
     found.state === 'not_running' ? ExitCode.notRunning : troubles.length > 0 ? ExitCode.unhealthy : ExitCode.done;

@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, chownSync, existsSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { requires } from '@reelhost/fixtures/harness';
 import { BrokerClient } from '@reelhost/sdk';
@@ -52,6 +53,18 @@ describe('a host without a gateway', () => {
     expect(codes(look().troubles)).toEqual(['no_executor']);
     writeFileSync(join(dir, 'state', 'bridge.status.json'), JSON.stringify({ pid: 2 ** 22 + 1, state: 'connected' }));
     expect(codes(look().troubles)).toEqual(['no_executor', 'bridge_not_running']);
+  });
+
+  it('is live while its broker refuses further connections', async () => {
+    const socket = join(dir, 'b.sock');
+    const places = ['--socket', socket, '--state-dir', join(dir, 'state')];
+    const broker = spawn(process.execPath, [REELHOST, 'broker', ...places, '--max-connections', '1']);
+    children.push(broker);
+    while (!String((await once(broker.stderr, 'data'))[0]).includes('broker.ready'));
+    const held = connect(socket).on('error', () => undefined);
+    await once(held, 'connect');
+    expect(reelhost('health', '--live', ...places)).toMatchObject({ code: 0, out: 'ok\n' });
+    held.destroy();
   });
 
   it('gets no advice to start what `up` starts again', async () => {
