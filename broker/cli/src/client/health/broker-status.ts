@@ -85,8 +85,8 @@ export interface BrokerStatus {
 /** How long a caller that asks again, or that can do without an answer, waits for the connection and for each reply. */
 export const ANSWER_WITHIN_MS = 1_000;
 /**
- * The same for a caller that asks once, and then reports a broker as stuck. A working broker can take over a second
- * while other programs use every core.
+ * How long a caller waits that asks only once. A working broker can take over a second while other programs use every
+ * core.
  */
 export const STUCK_AFTER_MS = 5_000;
 const GATE_WITHIN_MS = 5_000;

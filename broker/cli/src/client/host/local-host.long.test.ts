@@ -5,7 +5,8 @@ import { until } from '@reelhost/fixtures/harness';
 import { expect, test, vi } from 'vitest';
 import { User } from '../../../tests/user.js';
 import { readBrokerStatus } from '../health/broker-status.js';
-import { openHost } from './local-host.js';
+import { isUpStopping, readUpStatus } from '../state-dir/status-file.js';
+import { endLocalHost, openHost } from './local-host.js';
 
 vi.mock('../health/broker-status.js', { spy: true });
 
@@ -31,3 +32,20 @@ test.for(['broker_stuck', 'broker_failed', 'broker_not_running'])(
     expect(broker.activity.running).toMatchObject([{ id }]);
   },
 );
+
+test('a stop that has begun is awaited, and its job finishes', async ({ onTestFinished }) => {
+  const user = new User();
+  onTestFinished(() => user.leave());
+  const script = 'touch started; until [ -e end ]; do sleep 0.1; done; sleep 2; touch finished';
+  await user.ok('submit', '--', 'sh', '-c', script);
+  await until(() => existsSync(join(user.dir, 'started')), { timeoutMs: 60_000 });
+  const { stateDir } = JSON.parse((await user.run('status', '--json')).out);
+  await user.ok('stop');
+  await until(() => isUpStopping(readUpStatus(stateDir)), { timeoutMs: 60_000 });
+
+  const ended = endLocalHost(stateDir);
+  user.write('end');
+  await ended;
+
+  expect(existsSync(join(user.dir, 'finished'))).toBe(true);
+});

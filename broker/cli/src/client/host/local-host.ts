@@ -335,7 +335,8 @@ export async function endLocalHost(stateDir: string): Promise<void> {
   const host = readUpStatus(stateDir);
   if (host === null || host.config !== LOCAL_HOST || host.mark === null) return;
   const until = Date.now() + END_WITHIN_MS;
-  if (processMark(host.pid) === host.mark) process.kill(host.pid, 'SIGTERM');
+  // A second signal would force a stop that has begun, and interrupt its jobs.
+  if (!isUpStopping(host) && processMark(host.pid) === host.mark) process.kill(host.pid, 'SIGTERM');
   while (processMark(host.pid) === host.mark && Date.now() < until) await wait(POLL_MS);
 }
 
