@@ -9,7 +9,7 @@ import { INSTALL_HINT } from '@reelhost/daemon/install-hint';
 import { type NamedPause, readNamedPauses } from '@reelhost/daemon/pauses/named-pauses';
 import { labelOf, pausesExecutor } from '@reelhost/daemon/pauses/pause-target';
 import { readGate, readGuest, type WorkGate } from '@reelhost/daemon/pauses/work-gate';
-import { isProcessAlive } from '@reelhost/daemon/platform/processes';
+import { hasProcessEnded, isProcessAlive } from '@reelhost/daemon/platform/processes';
 import { serviceStart } from '../client/caller/own-service.js';
 import {
   ANSWER_WITHIN_MS,
@@ -84,6 +84,7 @@ type Up = HostStatus['up'];
 
 /** The status warns once the journal's write-ahead log has reached this share of its size limit. */
 const WAL_WARNING_SHARE = 1 / 4;
+const UP_KILLED = 'reelhost up was killed; start it again, which interrupts the jobs that still run';
 
 export interface StatusLimits {
   /** How long to wait for the broker's connection and for each reply. */
@@ -184,6 +185,12 @@ function adviceFor(part: string, up: Up, otherwise: string): string | null {
   return phase === 'failed' || up?.stopping === true ? null : 'wait a moment: reelhost up starts it again';
 }
 
+/** Whether `up` has died while the broker that it started still runs. */
+function hasLeftBroker(up: Up): boolean {
+  if (up?.alive !== false) return false;
+  return up.parts.some(({ name, pid, mark }) => name === 'broker' && pid !== null && !hasProcessEnded(pid, mark));
+}
+
 function brokerTroubles(broker: BrokerStatus, up: Up, work: WorkGate, pauses: readonly NamedPause[]): Trouble[] {
   if (broker.code !== null) {
     const fix = {
@@ -195,6 +202,10 @@ function brokerTroubles(broker: BrokerStatus, up: Up, work: WorkGate, pauses: re
     return [{ code: broker.code, message: `broker: ${broker.reason}`, fix: fix && adviceFor('broker', up, fix) }];
   }
   const troubles: Trouble[] = [...broker.faults];
+  if (hasLeftBroker(up)) {
+    const message = 'the broker has lost its host, and takes no new jobs';
+    troubles.push({ code: 'up_killed', message, fix: UP_KILLED });
+  }
   const { space, journal } = broker.stats ?? {};
   if (space?.low) {
     const message = `less than ${formatBytes(space.reserve_bytes)} are free on the disk of the state directory`;
@@ -215,10 +226,7 @@ function brokerTroubles(broker: BrokerStatus, up: Up, work: WorkGate, pauses: re
     up?.parts.some(({ executor }) => pauses.some((pause) => pausesExecutor(pause, executor)));
   if (broker.executors.length === 0 && broker.faults.length === 0 && !isPostponed) {
     const isKept = up?.alive === true && up.parts.some(({ name }) => /^(?:executor|task) /.test(name));
-    const start =
-      up?.alive === false
-        ? 'reelhost up was killed; start it again, which interrupts the jobs that still run'
-        : 'start one: reelhost executor ffmpeg';
+    const start = up?.alive === false ? UP_KILLED : 'start one: reelhost executor ffmpeg';
     const fix = isKept ? 'see: reelhost logs, reelhost doctor' : start;
     troubles.push({ code: 'no_executor', message: 'no executor is connected, so no work can be taken', fix });
   }

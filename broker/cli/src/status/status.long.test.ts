@@ -4,10 +4,20 @@ import { once } from 'node:events';
 import { chmodSync, chownSync, existsSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { requires } from '@reelhost/fixtures/harness';
+import { requires, until } from '@reelhost/fixtures/harness';
 import { BrokerClient } from '@reelhost/sdk';
 import { describe, expect, it } from 'vitest';
-import { children, config, dir, PACKAGE, REELHOST, REGISTERED_EXECUTOR, reelhost, Up } from '../../tests/host.js';
+import {
+  children,
+  config,
+  dir,
+  isGone,
+  PACKAGE,
+  REELHOST,
+  REGISTERED_EXECUTOR,
+  reelhost,
+  Up,
+} from '../../tests/host.js';
 import { readBrokerStatus } from '../client/health/broker-status.js';
 import type { HostStatus, Trouble } from './host-status.js';
 
@@ -53,6 +63,27 @@ describe('a host without a gateway', () => {
     expect(codes(look().troubles)).toEqual(['no_executor']);
     writeFileSync(join(dir, 'state', 'bridge.status.json'), JSON.stringify({ pid: 2 ** 22 + 1, state: 'connected' }));
     expect(codes(look().troubles)).toEqual(['no_executor', 'bridge_not_running']);
+  });
+
+  it('is not healthy while its broker outlives a killed `up`, but a later broker does not count', async () => {
+    const up = await startHost();
+    const pid = Number((await up.event('up.part_started', { part: 'broker' })).pid);
+    const { socket } = look();
+    // The job keeps the broker running.
+    const job = 'touch started; until [ -e end ]; do sleep 0.1; done';
+    expect(reelhost('submit', '--socket', socket, '--state-dir', 'state', '--', 'sh', '-c', job).code).toBe(0);
+    await until(() => existsSync(join(dir, 'started')), { timeoutMs: 60_000 });
+    up.child.kill('SIGKILL');
+    await once(up.child, 'exit');
+    const { troubles } = look();
+    writeFileSync(join(dir, 'end'), '');
+    expect(codes(troubles)).toContain('up_killed');
+
+    await until(() => isGone(pid), { timeoutMs: 60_000 });
+    const broker = spawn(process.execPath, [REELHOST, 'broker', '--socket', socket, '--state-dir', join(dir, 'state')]);
+    children.push(broker);
+    while (!String((await once(broker.stderr, 'data'))[0]).includes('broker.ready'));
+    expect(codes(look().troubles)).not.toContain('up_killed');
   });
 
   it('is live while its broker refuses further connections', async () => {
