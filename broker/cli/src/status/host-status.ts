@@ -202,7 +202,8 @@ function brokerTroubles(broker: BrokerStatus, up: Up, work: WorkGate, pauses: re
     return [{ code: broker.code, message: `broker: ${broker.reason}`, fix: fix && adviceFor('broker', up, fix) }];
   }
   const troubles: Trouble[] = [...broker.faults];
-  if (hasLeftBroker(up)) {
+  const isOrphaned = hasLeftBroker(up);
+  if (isOrphaned) {
     const message = 'the broker has lost its host, and takes no new jobs';
     troubles.push({ code: 'up_killed', message, fix: UP_KILLED });
   }
@@ -224,7 +225,7 @@ function brokerTroubles(broker: BrokerStatus, up: Up, work: WorkGate, pauses: re
   const isPostponed =
     (!work.isOpen && expectedExecutors(up, broker).some(({ phase }) => phase === 'standby')) ||
     up?.parts.some(({ executor }) => pauses.some((pause) => pausesExecutor(pause, executor)));
-  if (broker.executors.length === 0 && broker.faults.length === 0 && !isPostponed) {
+  if (broker.executors.length === 0 && broker.faults.length === 0 && !isPostponed && !isOrphaned) {
     const isKept = up?.alive === true && up.parts.some(({ name }) => /^(?:executor|task) /.test(name));
     const start = up?.alive === false ? UP_KILLED : 'start one: reelhost executor ffmpeg';
     const fix = isKept ? 'see: reelhost logs, reelhost doctor' : start;

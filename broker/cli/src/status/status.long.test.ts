@@ -66,18 +66,18 @@ describe('a host without a gateway', () => {
   });
 
   it('is not healthy while its broker outlives a killed `up`, but a later broker does not count', async () => {
-    const up = await startHost();
+    // The job keeps the broker running until the file `end` exists.
+    const job = JSON.stringify(['sh', '-c', 'trap "" TERM; touch started; until [ -e end ]; do sleep 0.1; done']);
+    const up = await startHost(`[[task]]\nname = "hold"\ncommand = ${job}\nstop_sec = 60\n`);
     const pid = Number((await up.event('up.part_started', { part: 'broker' })).pid);
     const { socket } = look();
-    // The job keeps the broker running.
-    const job = 'touch started; until [ -e end ]; do sleep 0.1; done';
-    expect(reelhost('submit', '--socket', socket, '--state-dir', 'state', '--', 'sh', '-c', job).code).toBe(0);
+    expect(reelhost('submit', 'hold', '--socket', socket, '--state-dir', 'state').code).toBe(0);
     await until(() => existsSync(join(dir, 'started')), { timeoutMs: 60_000 });
     up.child.kill('SIGKILL');
     await once(up.child, 'exit');
     const { troubles } = look();
     writeFileSync(join(dir, 'end'), '');
-    expect(codes(troubles)).toContain('up_killed');
+    expect(codes(troubles)).toEqual(['up_killed']);
 
     await until(() => isGone(pid), { timeoutMs: 60_000 });
     const broker = spawn(process.execPath, [REELHOST, 'broker', '--socket', socket, '--state-dir', join(dir, 'state')]);
