@@ -65,11 +65,14 @@ describe('a host without a gateway', () => {
     expect(codes(look().troubles)).toEqual(['no_executor', 'bridge_not_running']);
   });
 
-  it('is not healthy while its broker outlives a killed `up`, but a later broker does not count', async () => {
+  it('is not healthy while its broker outlives a killed `up`, but a later broker does not count', async (context) => {
     // The job keeps the broker running until the file `end` exists.
     const job = JSON.stringify(['sh', '-c', 'trap "" TERM; touch started; until [ -e end ]; do sleep 0.1; done']);
     const up = await startHost(`[[task]]\nname = "hold"\ncommand = ${job}\nstop_sec = 60\n`);
     const pid = Number((await up.event('up.part_started', { part: 'broker' })).pid);
+    // A killed `up` leaves its executor behind.
+    const executor = await up.event('up.part_started', { part: 'executor mine' });
+    context.onTestFinished(() => void process.kill(Number(executor.pid), 'SIGKILL'));
     const { socket } = look();
     expect(reelhost('submit', 'hold', '--socket', socket, '--state-dir', 'state').code).toBe(0);
     await until(() => existsSync(join(dir, 'started')), { timeoutMs: 60_000 });
