@@ -101,6 +101,43 @@ process.kill = (pid, signal) => {
   expect({ exitCode: up.child.exitCode, signalCode: up.child.signalCode }).toEqual(exit);
 });
 
+it.for(['SIGTERM', 'SIGINT'])('a host exits with 0 if %s keeps arriving', { timeout: 180_000 }, async (signal) => {
+  const up = user.start('up');
+  await up.says('broker.ready');
+  const timer = setInterval(() => up.child.kill(signal), 1);
+  const { err } = await up.ended.finally(() => clearInterval(timer));
+  expect({ exitCode: up.child.exitCode, signalCode: up.child.signalCode }).toEqual({ exitCode: 0, signalCode: null });
+  expect(err).toContain('up.stopped');
+});
+
+it('a host exits with 0 if it stops between the last look and the SIGTERM of stop --now', async () => {
+  // The host's process outlasts its stop until that signal has been sent.
+  user.write(
+    'slow-exit.mjs',
+    `import { existsSync } from 'node:fs';
+const timer = setInterval(() => existsSync('${user.dir}/signalled') && clearInterval(timer), 50);`,
+  );
+  // The job keeps the host stopping until the command has decided to send SIGTERM.
+  user.write(
+    'slow-stop.mjs',
+    `import { execSync } from 'node:child_process';
+const { kill } = process;
+process.kill = (pid, signal) => {
+  if (signal === 'SIGTERM') execSync('touch end; while [ -e home/state/up.status.json ]; do sleep 0.05; done; sleep 0.2');
+  kill.call(process, pid, signal);
+  if (signal === 'SIGTERM') execSync('touch signalled');
+  return true;
+};`,
+  );
+  const up = user.spawn(process.execPath, '--import', './slow-exit.mjs', REELHOST, 'up');
+  await up.says('broker.ready');
+  await startJob();
+  const stop = await user.spawn(process.execPath, '--import', './slow-stop.mjs', REELHOST, 'stop', '--now').ended;
+  expect(stop.code, stop.err).toBe(0);
+  await up.ended;
+  expect({ exitCode: up.child.exitCode, signalCode: up.child.signalCode }).toEqual({ exitCode: 0, signalCode: null });
+}, 180_000);
+
 it('stop --now forces a busy host without waiting for a deadline', async () => {
   const up = user.start('up');
   await up.says('broker.ready');

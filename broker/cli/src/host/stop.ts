@@ -97,7 +97,7 @@ export async function stop(options: StopOptions): Promise<number> {
 
 /**
  * Forces a stop with SIGTERM. If the status file is gone or is another host's, `up` first gets until `exitBy` to exit by
- * itself. A host that has stopped removes that file and no longer catches signals, so SIGTERM would kill it.
+ * itself. A host of 0.16.0 that has stopped removes that file and no longer catches signals, so SIGTERM would kill it.
  */
 async function force(stateDir: string, up: UpStatus, exitBy: number): Promise<void> {
   while (isUpAlive(up) && readUpStatus(stateDir)?.pid !== up.pid && Date.now() < exitBy) await wait(POLL_MS);

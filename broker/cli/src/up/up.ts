@@ -122,6 +122,8 @@ export async function upWith(config: UpConfig, options: UpOptions, reread?: () =
     return await runHost(placedPlanOf(config), output, placedPlanOf, reread, options.lazy);
   } finally {
     lock.release();
+    // Exit explicitly, because Node's own teardown removes the signal handlers, and a late signal would then kill `up`.
+    process.once('beforeExit', () => process.exit());
   }
 }
 

@@ -86,7 +86,6 @@ export async function runHost(
   } finally {
     status.end();
     await watches.end();
-    // Remove the status file before the signal handlers. While that file exists, `stop --now` sends SIGTERM at once.
     removeUpStatus(stateDir);
     stop.end();
   }

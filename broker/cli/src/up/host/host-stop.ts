@@ -23,6 +23,8 @@ import type { HostPieces } from './host-pieces.js';
 /** Interval between two lines about the remote jobs that a stop waits for. */
 const LOG_EVERY_MS = 15_000;
 const ANSWER_WITHIN_MS = 200;
+/** How long a stopped host may take to exit after a signal. A probe of a hung mount delays its exit by two seconds. */
+const EXIT_WITHIN_MS = 5_000;
 
 export class HostStop {
   exitCode: number = ExitCode.done;
@@ -32,14 +34,14 @@ export class HostStop {
     this.#finish = resolve;
   });
   readonly #pieces: HostPieces;
-  readonly #endSignals: () => void;
+  #hasEnded = false;
   /**
    * These functions end the monitors that could otherwise restart a component, or request a second stop, while the host
    * is stopping.
    */
   readonly #endWatches: readonly (() => void)[];
 
-  /** Catches the signals until {@link end}. */
+  /** Catches the signals for as long as the process lives, because no sender can know when the stop ends. */
   constructor(pieces: HostPieces) {
     const { host, supervisor, log } = pieces;
     const { file, stateDir, socket, loginSocket } = host.plan.config;
@@ -49,7 +51,13 @@ export class HostStop {
       if (!readClaims(stateDir).some((claim) => claim.isAlive())) this.begin('nothing to do', 'all');
     };
     this.#pieces = pieces;
-    this.#endSignals = onStopSignal((signal) => this.begin(signal, signal === 'SIGINT' ? 'unrepeatable' : 'none'));
+    const endSignals = onStopSignal((signal) => {
+      if (!this.#hasEnded) return this.begin(signal, signal === 'SIGINT' ? 'unrepeatable' : 'none');
+      setTimeout(() => {
+        endSignals();
+        process.kill(process.pid, signal);
+      }, EXIT_WITHIN_MS).unref();
+    });
     this.#endWatches = [
       ...(loginSocket ? [watchExecutorSockets(socket, () => supervisor.parts, restart, log)] : []),
       watchNpm(() => this.begin('its parent npm process has exited', 'none')),
@@ -83,8 +91,10 @@ export class HostStop {
     else void after.then(begin);
   }
 
+  /** After this call, a signal ends the process only if it has not exited within {@link EXIT_WITHIN_MS}. */
   end(): void {
-    for (const end of [this.#endSignals, ...this.#endWatches]) end();
+    this.#hasEnded = true;
+    for (const end of this.#endWatches) end();
   }
 }
 
