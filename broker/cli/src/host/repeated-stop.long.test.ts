@@ -23,7 +23,7 @@ beforeEach(() => {
   user = new User(CONFIG);
 });
 afterEach(() => {
-  user.write('end');
+  for (const name of ['end', 'signalled', 'never']) user.write(name);
   return user.leave();
 }, 90_000);
 
@@ -100,6 +100,21 @@ process.kill = (pid, signal) => {
   await up.ended;
   expect({ exitCode: up.child.exitCode, signalCode: up.child.signalCode }).toEqual(exit);
 });
+
+it('a closing terminal ends a host that has already stopped but never exits', async () => {
+  user.write(
+    'slow-exit.mjs',
+    `import { existsSync } from 'node:fs';
+const timer = setInterval(() => existsSync('${user.dir}/never') && clearInterval(timer), 50);`,
+  );
+  const up = user.spawn(process.execPath, '--import', './slow-exit.mjs', REELHOST, 'up');
+  await up.says('broker.ready');
+  up.child.kill('SIGINT');
+  await up.says('up.stopped');
+  up.child.kill('SIGHUP');
+  await up.ended;
+  expect(up.child.signalCode).toBe('SIGHUP');
+}, 180_000);
 
 it.for(['SIGTERM', 'SIGINT'])('a host exits with 0 if %s keeps arriving', { timeout: 180_000 }, async (signal) => {
   const up = user.start('up');

@@ -34,14 +34,14 @@ export class HostStop {
     this.#finish = resolve;
   });
   readonly #pieces: HostPieces;
-  #hasEnded = false;
+  readonly #endSignals: () => void;
   /**
    * These functions end the monitors that could otherwise restart a component, or request a second stop, while the host
    * is stopping.
    */
   readonly #endWatches: readonly (() => void)[];
 
-  /** Catches the signals for as long as the process lives, because no sender can know when the stop ends. */
+  /** Lets the signals begin or force the stop until {@link end}. */
   constructor(pieces: HostPieces) {
     const { host, supervisor, log } = pieces;
     const { file, stateDir, socket, loginSocket } = host.plan.config;
@@ -51,13 +51,7 @@ export class HostStop {
       if (!readClaims(stateDir).some((claim) => claim.isAlive())) this.begin('nothing to do', 'all');
     };
     this.#pieces = pieces;
-    const endSignals = onStopSignal((signal) => {
-      if (!this.#hasEnded) return this.begin(signal, signal === 'SIGINT' ? 'unrepeatable' : 'none');
-      setTimeout(() => {
-        endSignals();
-        process.kill(process.pid, signal);
-      }, EXIT_WITHIN_MS).unref();
-    });
+    this.#endSignals = onStopSignal((signal) => this.begin(signal, signal === 'SIGINT' ? 'unrepeatable' : 'none'));
     this.#endWatches = [
       ...(loginSocket ? [watchExecutorSockets(socket, () => supervisor.parts, restart, log)] : []),
       watchNpm(() => this.begin('its parent npm process has exited', 'none')),
@@ -91,10 +85,19 @@ export class HostStop {
     else void after.then(begin);
   }
 
-  /** After this call, a signal ends the process only if it has not exited within {@link EXIT_WITHIN_MS}. */
+  /**
+   * After this call, a signal ends the process only if its event loop still runs {@link EXIT_WITHIN_MS} later, because
+   * the sender cannot know that the stop has just ended.
+   */
   end(): void {
-    this.#hasEnded = true;
-    for (const end of this.#endWatches) end();
+    // Add the new handlers before removing the old ones, so that no signal falls between them.
+    const endLateSignals = onStopSignal((signal) => {
+      setTimeout(() => {
+        endLateSignals();
+        process.kill(process.pid, signal);
+      }, EXIT_WITHIN_MS).unref();
+    });
+    for (const end of [this.#endSignals, ...this.#endWatches]) end();
   }
 }
 
