@@ -32,6 +32,14 @@ async function startJob(): Promise<void> {
   await until(() => existsSync(`${user.dir}/began`), LONG_WAIT);
 }
 
+/** Starts a host whose process outlasts its stop until `exitFile` exists. */
+function startLingeringHost(exitFile: string) {
+  const slowExit = `import { existsSync } from 'node:fs';
+const timer = setInterval(() => existsSync('${user.dir}/${exitFile}') && clearInterval(timer), 50);`;
+  user.write('slow-exit.mjs', slowExit);
+  return user.spawn(process.execPath, '--import', './slow-exit.mjs', REELHOST, 'up');
+}
+
 it('stops that all find the host running let its job finish', async () => {
   await startJob();
   const state = `${user.dir}/home/state`;
@@ -77,9 +85,6 @@ it.for([
   ['lets a host exit that has already stopped', 'end', { exitCode: 0, signalCode: null }],
   ['ends a host that has already stopped but never exits', 'never', { exitCode: null, signalCode: 'SIGTERM' }],
 ] as const)('stop --now %s', { timeout: 180_000 }, async ([, exitFile, exit]) => {
-  // The host's process outlasts its stop until `exitFile` exists.
-  const slowExit = `import { existsSync } from 'node:fs';
-const timer = setInterval(() => existsSync('${user.dir}/${exitFile}') && clearInterval(timer), 50);`;
   // After its first signal, the command blocks until the host has stopped. It creates `end` when it next waits.
   const slowStop = `import { execSync } from 'node:child_process';
 const { kill } = process;
@@ -90,9 +95,8 @@ process.kill = (pid, signal) => {
   setTimeout(() => execSync('touch end'));
   return true;
 };`;
-  user.write('slow-exit.mjs', slowExit);
   user.write('slow-stop.mjs', exitFile === 'end' ? slowStop + FROZEN_CLOCK : slowStop);
-  const up = user.spawn(process.execPath, '--import', './slow-exit.mjs', REELHOST, 'up');
+  const up = startLingeringHost(exitFile);
   await up.says('broker.ready');
   const stop = await user.spawn(process.execPath, '--import', './slow-stop.mjs', REELHOST, 'stop', '--now').ended;
   expect(stop.code, stop.err).toBe(0);
@@ -102,12 +106,7 @@ process.kill = (pid, signal) => {
 });
 
 it('a closing terminal ends a host that has already stopped but never exits', async () => {
-  user.write(
-    'slow-exit.mjs',
-    `import { existsSync } from 'node:fs';
-const timer = setInterval(() => existsSync('${user.dir}/never') && clearInterval(timer), 50);`,
-  );
-  const up = user.spawn(process.execPath, '--import', './slow-exit.mjs', REELHOST, 'up');
+  const up = startLingeringHost('never');
   await up.says('broker.ready');
   up.child.kill('SIGINT');
   await up.says('up.stopped');
@@ -126,12 +125,6 @@ it.for(['SIGTERM', 'SIGINT'])('a host exits with 0 if %s keeps arriving', { time
 });
 
 it('a host exits with 0 if it stops between the last look and the SIGTERM of stop --now', async () => {
-  // The host's process outlasts its stop until that signal has been sent.
-  user.write(
-    'slow-exit.mjs',
-    `import { existsSync } from 'node:fs';
-const timer = setInterval(() => existsSync('${user.dir}/signalled') && clearInterval(timer), 50);`,
-  );
   // The job keeps the host stopping until the command has decided to send SIGTERM.
   user.write(
     'slow-stop.mjs',
@@ -144,7 +137,7 @@ process.kill = (pid, signal) => {
   return true;
 };`,
   );
-  const up = user.spawn(process.execPath, '--import', './slow-exit.mjs', REELHOST, 'up');
+  const up = startLingeringHost('signalled');
   await up.says('broker.ready');
   await startJob();
   const stop = await user.spawn(process.execPath, '--import', './slow-stop.mjs', REELHOST, 'stop', '--now').ended;
