@@ -7,6 +7,12 @@ import { describe, expect } from 'vitest';
 import { type ContainerOwner, ENDLESS, GPU, test } from '../../tests/container-owner.js';
 import { eventually } from '../../tests/owner.js';
 
+/** Whether an HTTP request has its whole body. Docker often writes the head and the body separately. */
+function isWhole(request: Buffer): boolean {
+  const [head, body] = request.toString('latin1').split('\r\n\r\n');
+  return body?.length === Number(/^content-length: (\d+)/im.exec(head)?.[1]);
+}
+
 /**
  * A proxy to the engine that never answers the first request to create a container. If `isLate`, the engine gets that
  * request only after the host has looked for the container once.
@@ -32,8 +38,10 @@ async function stallCreation(owner: ContainerOwner, isLate: boolean) {
       if (held.length === 0 && (create !== undefined || !chunk.includes('/containers/create'))) return far.write(chunk);
       held.push(chunk);
       far.unpipe(near);
+      const request = Buffer.concat(held);
+      if (!isWhole(request)) return;
       create ??= async () => {
-        far.write(Buffer.concat(held));
+        far.write(request);
         await once(far.resume(), 'data');
         far.destroy();
       };
