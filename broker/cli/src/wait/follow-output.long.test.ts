@@ -16,6 +16,9 @@ outputs = []
 concurrency = 4
 `;
 
+/** A command prints this notice once if the next broker takes more than two seconds, as it can on a busy machine. */
+const SLOW_RESTART = 'the host runs, but its broker does not answer; waiting for it\n';
+
 let user: User;
 const sh = (s) => ['submit', 'sh', JSON.stringify({ s })];
 const gate = (name) => `until test -e ${name}; do sleep 0.05; done`;
@@ -39,7 +42,8 @@ describe('follow', { timeout: 180_000 }, () => {
     const { parts } = JSON.parse(read('home/state/up.status.json').toString());
     process.kill(parts.find(({ name }) => name === 'broker').pid, 'SIGKILL');
     user.write('go');
-    expect(await follow.ended).toMatchObject({ code: 0, err: 'begun\nend' });
+    const { code, err } = await follow.ended;
+    expect([code, err.replace(SLOW_RESTART, '')]).toEqual([0, 'begun\nend']);
     expect(read('copy').equals(bytes)).toBe(true);
     expect((await user.job(id)).result).toMatchObject({ stdoutTruncated: true, stdoutNotUtf8: true });
     expect(existsSync(join(user.dir, 'home/state/output', first))).toBe(false);
