@@ -19,7 +19,7 @@ const SLOW = `
   remotion remotion-own-project render-farm replica-deaths residents runner sandbox-corpus save-time script-steps
   session-move
   shared-socket-owner slow-disk slow-line slow-start slow-upload soak soak-sizes step-replay step-small-disk
-  submit-step switchover task-sandbox tasks submit/guide upgrade waiting workflow workspace-session wrappers`
+  submit-step switchover task-sandbox tasks submit/guide upgrade waiting waiting-watch-disks workflow workspace-session wrappers`
   .trim()
   .split(/\s+/);
 
