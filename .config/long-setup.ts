@@ -6,10 +6,11 @@ import { join } from 'node:path';
 
 /**
  * Node's official builds hold a snapshot of their own start-up. A build without one, such as conda-forge's, takes three
- * times as long to start, so this function builds that snapshot.
+ * times as long to start, so this function builds that snapshot. Node 20 cannot build it.
  */
 function snapshotOptions(folder: string): string[] {
-  if (Reflect.get(process.config.variables, 'node_use_node_snapshot') !== false) return [];
+  const hasSnapshot = Reflect.get(process.config.variables, 'node_use_node_snapshot') !== false;
+  if (hasSnapshot || process.version.startsWith('v20.')) return [];
   const blob = join(folder, 'snapshot.blob');
   execFileSync(process.execPath, ['--snapshot-blob', blob, '--build-snapshot', 'node:generate_default_snapshot']);
   chmodSync(blob, 0o644);

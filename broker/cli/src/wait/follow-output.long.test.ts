@@ -16,7 +16,7 @@ outputs = []
 concurrency = 4
 `;
 
-/** A command prints this notice once if the next broker takes more than two seconds, as it can on a busy machine. */
+/** `follow` prints this notice if the broker dies before it has connected, and the next one takes over two seconds. */
 const SLOW_RESTART = 'the host runs, but its broker does not answer; waiting for it\n';
 
 let user: User;
