@@ -1,4 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto';
+import { EventEmitter, once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -17,9 +18,33 @@ const [FIRST, SECOND] = [randomBytes(6 * MIB + 17), randomBytes(6 * MIB + 17)];
 const EXPIRED = '<Error><Code>AccessDenied</Code><Message>Request has expired</Message></Error>';
 const sha256 = (bytes: Buffer) => createHash('sha256').update(bytes).digest('hex');
 
+/**
+ * A clock that leaves out the time in which this process gets no processor. The store runs in this process too, so on
+ * the real clock such a stall would look like a slow line, and the download would rightly give up its split.
+ */
+function runningTime() {
+  const LONGEST_STEP_MS = 5;
+  const ticks = new EventEmitter().setMaxListeners(0);
+  let [total, readAt] = [0, performance.now()];
+  const now = () => {
+    const at = performance.now();
+    total += Math.min(at - readAt, LONGEST_STEP_MS);
+    readAt = at;
+    return total;
+  };
+  const timer = setInterval(() => ticks.emit('tick', now()), 1);
+  scope.defer('clock', () => clearInterval(timer));
+  const wait = async (ms: number) => {
+    for (const end = now() + ms; now() < end; ) await once(ticks, 'tick');
+  };
+  return { now, wait };
+}
+
 /** Each connection gets 2 MiB/s, and the download's clock runs `speed` times too fast. */
 async function slowStore(object = FIRST, speed = 10) {
   const store = await RangedStore.start(scope, object);
+  const time = runningTime();
+  store.sleep = time.wait;
   store.bytesPerSec = () => 2 * MIB;
   const transport = scope.use(createTransport({ variables: {}, allowStores: [parseStoreEntry('http://127.0.0.1:*')] }));
   const dir = await scope.tempDir('split');
@@ -30,7 +55,7 @@ async function slowStore(object = FIRST, speed = 10) {
       target: { create: () => newFile(path) },
       maxBytes: 1e9,
       signal: new AbortController().signal,
-      clock: { now: () => performance.now() * speed, random: () => 0, sleep: async () => undefined },
+      clock: { now: () => time.now() * speed, random: () => 0, sleep: async () => undefined },
       ...more,
     });
   const of = (kind: RangedGet['kind']) => store.gets.filter((each) => each.kind === kind);
