@@ -16,10 +16,12 @@ import {
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { RawPeer } from '@reelhost/conformance';
+import { processTable } from '@reelhost/daemon/platform/processes';
 import { BrokerHome, until } from '@reelhost/fixtures/harness';
 import { resolveSocket } from '@reelhost/protocol';
 import { ORDER_MARK } from '@reelhost/protocol/internal';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import SQLite from 'better-sqlite3';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { prepareSocketDirectory } from './server.js';
 
 let home: BrokerHome;
@@ -34,6 +36,22 @@ afterEach(async () => {
 function removeAtOnce(directory: string): void {
   renameSync(directory, `${directory}.removed`);
   rmSync(`${directory}.removed`, { recursive: true });
+}
+
+/** Stops a broker at a moment at which it holds no write lock on its journal, so that another broker can open that. */
+async function freezeBetweenWrites(broker): Promise<void> {
+  const journal = new SQLite(join(home.stateDir, 'broker.sqlite'), { timeout: 0 });
+  await vi.waitFor(async () => {
+    broker.freeze();
+    await until(() => processTable().get(broker.pid)?.isStopped, { what: 'the stop of the broker' });
+    try {
+      journal.exec('BEGIN IMMEDIATE; ROLLBACK');
+    } catch (error) {
+      broker.thaw();
+      throw error;
+    }
+  }, 30_000);
+  journal.close();
 }
 
 test('five starters at once over a stale socket leave exactly one, which is reachable; all others exit 5', async () => {
@@ -152,7 +170,7 @@ test('when a second broker starts on the same state, because the locks were dele
   const client = await RawPeer.client(home.socket);
   // Two brokers that make this file at once share its draft, and the loser refuses work for a while.
   await expect.poll(() => readdirSync(home.stateDir), { timeout: 30_000 }).toContain('space-reserve');
-  first.freeze();
+  await freezeBetweenWrites(first);
   for (const name of readdirSync(home.stateDir)) if (name.includes('lock')) rmSync(join(home.stateDir, name));
   const second = await home.start(['--socket', join(home.directory, 'second.sock')]);
   client.send({ version: 1, type: 'enqueue', request_id: 'late', task: 't', args: {} });
@@ -193,7 +211,8 @@ test('without its state directory the broker takes no more work, says so, stays 
   expect(refused['error']).toMatchObject({
     code: 'unavailable',
     reason: 'journal_error',
-    message: expect.stringContaining('broker.sqlite'),
+    // The check of the journal or that of the disk may notice it first. Both name the place.
+    message: expect.stringContaining(home.stateDir),
   });
   expect(await client.request('inspect', { what: 'stats' })).toMatchObject({
     data: { journal: { degraded: { code: 'journal_error' } } },
