@@ -179,7 +179,8 @@ it.runIf(requires('linux'))(
     program('gnome-session-inhibit', 'exec cat');
     process.env['XDG_RUNTIME_DIR'] = join(dir, 'user');
     hideTerminals();
-    config('[[executor]]\nname = "ffmpeg"\n[guest]\naway_min = 5\npriority = "lowest"\nstay_awake = true\n');
+    // With "lowest", a busy machine would starve the encodes.
+    config('[[executor]]\nname = "ffmpeg"\n[guest]\naway_min = 5\npriority = "low"\nstay_awake = true\n');
     const up = new Up();
     await up.event('executor.ready');
     const socket = ['--socket', join(dir, 'run/b.sock'), '--state-dir', join(dir, 'state')];
@@ -194,7 +195,7 @@ it.runIf(requires('linux'))(
     expect(reelhost('status', ...socket)).toContain('paused: somebody is using this computer');
     expect(JSON.parse(reelhost('status', ...socket, '--json'))).toMatchObject({
       work: { isOpen: false, code: 'in_use', holdsRunning: true },
-      guest: { rules: { away_min: 5, priority: 'lowest', stay_awake: true } },
+      guest: { rules: { away_min: 5, priority: 'low', stay_awake: true } },
     });
     // A new job waits, at the broker or right after its start.
     const next = reelhost('run', ...socket, '--detach', '--', ...source.slice(1, -1), '1', 'next-film.mp4').trim();
