@@ -19,16 +19,17 @@ const EXPIRED = '<Error><Code>AccessDenied</Code><Message>Request has expired</M
 const sha256 = (bytes: Buffer) => createHash('sha256').update(bytes).digest('hex');
 
 /**
- * A clock that leaves out the time in which this process gets no processor. The store runs in this process too, so on
- * the real clock such a stall would look like a slow line, and the download would rightly give up its split.
+ * A clock for the store and the download that leaves out the stalls of a busy machine. It counts at most 5 ms of a gap
+ * between two readings, and stands still during `without`. On the real clock, a stall of this process or of the disk
+ * would look like a slow line, and the download would give up its split.
  */
 function runningTime() {
   const LONGEST_STEP_MS = 5;
   const ticks = new EventEmitter().setMaxListeners(0);
-  let [total, readAt] = [0, performance.now()];
+  let [total, readAt, stops] = [0, performance.now(), 0];
   const now = () => {
     const at = performance.now();
-    total += Math.min(at - readAt, LONGEST_STEP_MS);
+    if (stops === 0) total += Math.min(at - readAt, LONGEST_STEP_MS);
     readAt = at;
     return total;
   };
@@ -37,7 +38,15 @@ function runningTime() {
   const wait = async (ms: number) => {
     for (const end = now() + ms; now() < end; ) await once(ticks, 'tick');
   };
-  return { now, wait };
+  const without = (work) => {
+    now();
+    stops += 1;
+    return work.finally(() => {
+      now();
+      stops -= 1;
+    });
+  };
+  return { now, wait, without };
 }
 
 /** Each connection gets 2 MiB/s, and the download's clock runs `speed` times too fast. */
@@ -49,10 +58,15 @@ async function slowStore(object = FIRST, speed = 10) {
   const transport = scope.use(createTransport({ variables: {}, allowStores: [parseStoreEntry('http://127.0.0.1:*')] }));
   const dir = await scope.tempDir('split');
   const path = join(dir, 'file');
+  const create = async () => {
+    const file = await newFile(path);
+    const writev = (pieces, at) => time.without(file.writev(pieces, at));
+    return { writev, finish: () => file.finish(), close: () => file.close() };
+  };
   const get = (more: Partial<DownloadRequest> = {}) =>
     download(transport, {
       url: `http://127.0.0.1:${store.port}/o?sig=secret`,
-      target: { create: () => newFile(path) },
+      target: { create },
       maxBytes: 1e9,
       signal: new AbortController().signal,
       clock: { now: () => time.now() * speed, random: () => 0, sleep: async () => undefined },
