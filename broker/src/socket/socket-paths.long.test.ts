@@ -41,7 +41,7 @@ function removeAtOnce(directory: string): void {
 /** Stops a broker at a moment at which it holds no write lock on its journal, so that another broker can open that. */
 async function freezeBetweenWrites(broker): Promise<void> {
   const journal = new SQLite(join(home.stateDir, 'broker.sqlite'), { timeout: 0 });
-  await vi.waitFor(async () => {
+  const freeze = async () => {
     broker.freeze();
     await until(() => processTable().get(broker.pid)?.isStopped, { what: 'the stop of the broker' });
     try {
@@ -50,8 +50,8 @@ async function freezeBetweenWrites(broker): Promise<void> {
       broker.thaw();
       throw error;
     }
-  }, 30_000);
-  journal.close();
+  };
+  await vi.waitFor(freeze, 30_000).finally(() => journal.close());
 }
 
 test('five starters at once over a stale socket leave exactly one, which is reachable; all others exit 5', async () => {
@@ -165,25 +165,28 @@ test('a removed socket file is bound again, with its mode, and nobody who is con
   await late.close();
 });
 
-test('when a second broker starts on the same state, because the locks were deleted, the first one ends and takes nothing more', async () => {
-  const first = await home.start();
-  const client = await RawPeer.client(home.socket);
-  // Two brokers that make this file at once share its draft, and the loser refuses work for a while.
-  await expect.poll(() => readdirSync(home.stateDir), { timeout: 30_000 }).toContain('space-reserve');
-  await freezeBetweenWrites(first);
-  for (const name of readdirSync(home.stateDir)) if (name.includes('lock')) rmSync(join(home.stateDir, name));
-  const second = await home.start(['--socket', join(home.directory, 'second.sock')]);
-  client.send({ version: 1, type: 'enqueue', request_id: 'late', task: 't', args: {} });
-  first.thaw();
-  expect((await first.exited).code).toBe(5);
-  await client.closed;
-  expect(client.inbox).toEqual([]);
-  await first.event('journal.taken_over');
-  const later = await RawPeer.client(join(home.directory, 'second.sock'));
-  expect(await later.request('enqueue', { task: 't', args: {} })).toMatchObject({ type: 'enqueued' });
-  await later.close();
-  expect((await second.stop()).code).toBe(0);
-});
+test.each(['busy', 'idle'])(
+  'when a second broker starts on the same state, because the locks were deleted, the %s first one ends and takes nothing more',
+  async (kind) => {
+    const first = await home.start();
+    const client = await RawPeer.client(home.socket);
+    // Two brokers that make this file at once share its draft, and the loser refuses work for a while.
+    await expect.poll(() => readdirSync(home.stateDir), { timeout: 30_000 }).toContain('space-reserve');
+    await freezeBetweenWrites(first);
+    for (const name of readdirSync(home.stateDir)) if (name.includes('lock')) rmSync(join(home.stateDir, name));
+    const second = await home.start(['--socket', join(home.directory, 'second.sock')]);
+    if (kind === 'busy') client.send({ version: 1, type: 'enqueue', request_id: 'late', task: 't', args: {} });
+    first.thaw();
+    expect((await first.exited).code).toBe(5);
+    await client.closed;
+    expect(client.inbox).toEqual([]);
+    await first.event('journal.taken_over');
+    const later = await RawPeer.client(join(home.directory, 'second.sock'));
+    expect(await later.request('enqueue', { task: 't', args: {} })).toMatchObject({ type: 'enqueued' });
+    await later.close();
+    expect((await second.stop()).code).toBe(0);
+  },
+);
 
 test('a removed directory of the socket comes back private, with lock and socket, and nobody who is connected notices', async () => {
   const directory = join(home.directory, 'run');
@@ -205,14 +208,15 @@ test('without its state directory the broker takes no more work, says so, stays 
   const broker = await home.start();
   const client = await RawPeer.client(home.socket);
   await until(() => existsSync(join(home.stateDir, 'space-reserve')), { what: 'the space reserve' });
+  // The reply shows that the round of checks which made the reserve is over. Its check of the disk could fail first.
+  await client.request('heartbeat');
   removeAtOnce(home.stateDir);
   expect(await broker.event('broker.degraded', { timeoutMs: 20_000 })).toMatchObject({ code: 'journal_error' });
   const refused = await client.request('enqueue', { task: 't', args: {} });
   expect(refused['error']).toMatchObject({
     code: 'unavailable',
     reason: 'journal_error',
-    // The check of the journal or that of the disk may notice it first. Both name the place.
-    message: expect.stringContaining(home.stateDir),
+    message: expect.stringContaining('broker.sqlite'),
   });
   expect(await client.request('inspect', { what: 'stats' })).toMatchObject({
     data: { journal: { degraded: { code: 'journal_error' } } },
