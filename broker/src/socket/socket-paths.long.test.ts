@@ -177,10 +177,10 @@ test.each(['busy', 'idle'])(
     const second = await home.start(['--socket', join(home.directory, 'second.sock')]);
     if (kind === 'busy') client.send({ version: 1, type: 'enqueue', request_id: 'late', task: 't', args: {} });
     first.thaw();
+    await first.event('journal.taken_over', { timeoutMs: 30_000 });
     expect((await first.exited).code).toBe(5);
     await client.closed;
     expect(client.inbox).toEqual([]);
-    await first.event('journal.taken_over');
     const later = await RawPeer.client(join(home.directory, 'second.sock'));
     expect(await later.request('enqueue', { task: 't', args: {} })).toMatchObject({ type: 'enqueued' });
     await later.close();
@@ -208,7 +208,7 @@ test('without its state directory the broker takes no more work, says so, stays 
   const broker = await home.start();
   const client = await RawPeer.client(home.socket);
   await until(() => existsSync(join(home.stateDir, 'space-reserve')), { what: 'the space reserve' });
-  // The reply shows that the round of checks which made the reserve is over. Its check of the disk could fail first.
+  // Wait for the end of the round of checks that made the reserve, or that round's disk check could fail first.
   await client.request('heartbeat');
   removeAtOnce(home.stateDir);
   expect(await broker.event('broker.degraded', { timeoutMs: 20_000 })).toMatchObject({ code: 'journal_error' });

@@ -97,6 +97,7 @@ it('a fast store gets one request', async () => {
 it('a slow disk is not taken for a slow store', async () => {
   const { store, expectDelivery } = await slowStore(Buffer.alloc(32 * MIB, 'disk'), 1);
   store.bytesPerSec = () => Number.POSITIVE_INFINITY;
+  // The pauses are not in the writes, because the clock stands still during those.
   let pauses = 0;
   const spareBytes = () => {
     pauses += 1;
