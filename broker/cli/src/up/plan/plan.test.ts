@@ -30,6 +30,12 @@ it("limits the young generation of the built-in ffmpeg executor, and passes no f
   expect(argsOf('command = ["/opt/mine", "-v"]')).toEqual(['-v']);
 });
 
+it.each(['low', 'lowest'])('the built-in ffmpeg executor gets the [guest] priority %s', (priority) => {
+  const config = checkConfig(`[[executor]]\nname = "ffmpeg"\n[guest]\npriority = "${priority}"\n`, places);
+  const { args } = planParts(config, 'info', {}).find(({ name }) => name === 'executor ffmpeg');
+  expect(args[args.indexOf('--priority') + 1]).toBe(priority);
+});
+
 it('with insecure_dev, stores on this computer are open as well, and only then', () => {
   const text = (dev: boolean): string =>
     `[bridge]\ngateway = "ws://127.0.0.1:1"\ninsecure_dev = ${dev}\ndevice_id = "d"\ndevice_key = "k"\n[[executor]]\nname = "ffmpeg"`;
