@@ -20,7 +20,7 @@ const sha256 = (bytes: Buffer) => createHash('sha256').update(bytes).digest('hex
 
 /**
  * A clock for the store and the download that leaves out the stalls of a busy machine. It counts at most 5 ms of a gap
- * between two readings, and stands still during `without`. On the real clock, a stall of this process or of the disk
+ * between two readings, and stands still in `stopDuring`. On the real clock, a stall of this process or of the disk
  * would look like a slow line, and the download would give up its split.
  */
 function runningTime() {
@@ -38,7 +38,7 @@ function runningTime() {
   const wait = async (ms: number) => {
     for (const end = now() + ms; now() < end; ) await once(ticks, 'tick');
   };
-  const without = (work) => {
+  const stopDuring = (work) => {
     now();
     stops += 1;
     return work.finally(() => {
@@ -46,7 +46,7 @@ function runningTime() {
       stops -= 1;
     });
   };
-  return { now, wait, without };
+  return { now, wait, stopDuring };
 }
 
 /** Each connection gets 2 MiB/s, and the download's clock runs `speed` times too fast. */
@@ -60,7 +60,7 @@ async function slowStore(object = FIRST, speed = 10) {
   const path = join(dir, 'file');
   const create = async () => {
     const file = await newFile(path);
-    const writev = (pieces, at) => time.without(file.writev(pieces, at));
+    const writev = (pieces, at) => time.stopDuring(file.writev(pieces, at));
     return { writev, finish: () => file.finish(), close: () => file.close() };
   };
   const get = (more: Partial<DownloadRequest> = {}) =>
